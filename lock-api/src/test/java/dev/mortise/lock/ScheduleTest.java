@@ -12,11 +12,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
-import java.util.logging.Level;
-import java.util.logging.Logger;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Test;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
 
 /**
  * The engine under generated schedules: three clients, two names, calls that are lost, late, hung, refused or answered
@@ -24,51 +21,37 @@ import org.junit.jupiter.api.Test;
  * handed over. After each step and at the end the rules of the engine hold. A failure names its seed, which alone makes
  * the same schedule again.
  */
-class ScheduleTest {
-    private static final int SCHEDULES = Integer.getInteger("mortise.schedules", 3_000);
+class ScheduleTest extends VirtualTimeProperty {
     private static final int STEPS = 40;
     private static final String[] NAMES = {"a", "b"};
     private static final long[] WAITS = {1, 3, 10, 50, 150, 340, 700, 990, 1200, 2500};
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    // Undone claims that nobody answers for are told in the log, by the thousand here.
-    private final Logger log = Logger.getLogger("dev.mortise.lock");
+    private int grants;
+    private int losses;
+    private int adoptions;
+    private int turns;
 
-    @BeforeEach
-    void quiet() {
-        log.setLevel(Level.OFF);
-    }
-
-    @AfterEach
-    void loud() {
-        log.setLevel(null);
-    }
-
-    @Test
-    void noScheduleBreaksARule() {
-        int grants = 0;
-        int losses = 0;
-        int adoptions = 0;
-        int turns = 0;
-        for (int seed = 0; seed < SCHEDULES; seed++) {
-            Schedule schedule = new Schedule(seed);
-            try {
-                schedule.run();
-            } catch (RuntimeException | AssertionError e) {
-                throw new AssertionError("seed " + seed + " after\n" + String.join("\n", schedule.log), e);
-            }
-            grants += schedule.leases.size();
-            losses += schedule.losses();
-            adoptions += schedule.adoptions;
-            turns += schedule.turns();
+    @Property(tries = 3_000, seed = "1")
+    void noScheduleBreaksARule(@ForAll("seeds") long seed) {
+        Schedule schedule = new Schedule(seed);
+        try {
+            schedule.run();
+        } catch (RuntimeException | AssertionError e) {
+            throw new AssertionError("seed " + seed + " after\n" + String.join("\n", schedule.log), e);
         }
-        System.out.println(SCHEDULES + " schedules: " + grants + " grants, " + losses + " losses, " + adoptions
-                + " hand-overs, " + turns + " turns, no rule broken");
-        // The schedules would prove little if they did not reach the rules.
-        assertThat(grants).isGreaterThan(SCHEDULES);
-        assertThat(losses).isGreaterThan(SCHEDULES / 10);
-        assertThat(adoptions).isGreaterThan(SCHEDULES / 100);
-        assertThat(turns).isGreaterThan(SCHEDULES / 100);
+        grants += schedule.leases.size();
+        losses += schedule.losses();
+        adoptions += schedule.adoptions;
+        turns += schedule.turns();
+    }
+
+    @Override
+    protected void assertCoverage(int tries) {
+        assertThat(grants).isGreaterThan(tries);
+        assertThat(losses).isGreaterThan(tries / 10);
+        assertThat(adoptions).isGreaterThan(tries / 100);
+        assertThat(turns).isGreaterThan(tries / 100);
     }
 
     private static final class Schedule {

@@ -4,15 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.redlock.SimulatedScenario.Faults;
 import dev.mortise.lock.redlock.Simulation.Property;
-import java.util.EnumMap;
 import java.util.EnumSet;
-import java.util.Map;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** The simulation finds mistakes: each mutant breaks the property that it should. */
 class MutantTest {
+    private static final int SEEDS = 20_000;
+
     /** Each by its own scenario of the corpus. */
     @Test
     void areCaught() {
@@ -33,20 +35,24 @@ class MutantTest {
         assertThat(uncaught).isEmpty();
     }
 
-    /** Looks for them anew, {@code -Dmortise.redlock.mutants=2000} scenarios of each kind, and prints the corpus's lines. */
-    @Test
-    @EnabledIfSystemProperty(named = "mortise.redlock.mutants", matches = "\\d+")
-    void areFoundAnew() {
-        long scenarios = Long.getLong("mortise.redlock.mutants");
-        for (Mutant mutant : Mutant.values()) {
-            Map<Property, SimulationCampaign.Hit> first = new EnumMap<>(Property.class);
+    /** Generated scenarios find each mutant too. Prints a line for the corpus. */
+    @ParameterizedTest
+    @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "NONE")
+    @Tag("thorough")
+    void areFoundAnew(Mutant mutant) {
+        for (long seed = 1; seed <= SEEDS; seed++) {
             for (Faults faults : Faults.values()) {
-                SimulationCampaign.run(mutant, faults, 3, 1, 1 + scenarios, SimulatedCorpus.NEAR, null)
-                        .hits
-                        .forEach((property, hit) -> first.merge(property, hit, (a, b) -> a.first <= b.first ? a : b));
+                SimulatedScenario scenario = SimulatedScenario.of(seed, faults, 3, SimulatedCorpus.NEAR);
+                Set<Property> broken = Simulation.run(scenario, mutant).properties();
+                for (Property property : broken) {
+                    System.out.println(
+                            mutant + " " + property + " " + seed + " " + Simulation.shrink(scenario, mutant, property));
+                }
+                if (!broken.isEmpty()) {
+                    return;
+                }
             }
-            first.forEach((property, hit) -> System.out.println(mutant + " " + property + " " + hit.first + " "
-                    + Simulation.shrink(hit.scenario, mutant, property)));
         }
+        throw new AssertionError(mutant + " was not found with " + SEEDS + " seeds");
     }
 }

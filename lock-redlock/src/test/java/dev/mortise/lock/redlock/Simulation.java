@@ -110,10 +110,6 @@ final class Simulation {
 
     int grants;
 
-    boolean lostAll() {
-        return totalLosses.stream().anyMatch(t -> t > 0);
-    }
-
     /** A grant, and how long its owner counts on it. */
     private static final class Claim {
         private int client;

@@ -2,22 +2,19 @@ package dev.mortise.lock.redlock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.VirtualTimeProperty;
 import dev.mortise.lock.redlock.SimulatedScenario.Faults;
 import dev.mortise.lock.redlock.Simulation.Property;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.ShrinkingMode;
 import org.junit.jupiter.api.Test;
 
 /** The protocol as it is, in virtual time against every fault at once: nothing that it promises is ever broken. */
-class SimulationTest {
-    /** How many scenarios; {@code -Dmortise.redlock.simulations=10000000} for a night. */
-    private static final long SIMULATIONS = Long.getLong("mortise.redlock.simulations", 40_000);
-
-    private static final long CHUNK = 500;
+class SimulationTest extends VirtualTimeProperty {
+    private long grants;
 
     /** Those that once broke a protocol come first: drafts of it, and its mutants. */
     @Test
@@ -48,34 +45,22 @@ class SimulationTest {
         }
     }
 
-    @Test
-    void holdsInManyScenarios() throws Exception {
-        ExecutorService threads =
-                Executors.newFixedThreadPool(Runtime.getRuntime().availableProcessors());
-        try {
-            List<Future<SimulationCampaign>> parts = new ArrayList<>();
-            Faults[] faults = Faults.values();
-            for (long chunk = 0; chunk * CHUNK < SIMULATIONS; chunk++) {
-                Faults kind = faults[(int) (chunk % faults.length)];
-                int servers = chunk / faults.length % 2 == 0 ? 3 : 5;
-                long from = chunk * CHUNK;
-                parts.add(threads.submit(() -> SimulationCampaign.run(
-                        Mutant.NONE, kind, servers, from, from + CHUNK, SimulatedCorpus.NEAR, null)));
-            }
-            SimulationCampaign all = new SimulationCampaign();
-            for (Future<SimulationCampaign> part : parts) {
-                all.add(part.get());
-            }
-            all.hits.forEach((property, hit) -> {
-                SimulatedScenario small = Simulation.shrink(hit.scenario, Mutant.NONE, property);
-                System.out.println(property + " " + small);
-                Simulation.traceOf(small, Mutant.NONE).forEach(System.out::println);
-            });
-            System.out.println("Redlock: " + all);
-            assertThat(all.hits).isEmpty();
-            assertThat(all.grants).isGreaterThan(SIMULATIONS);
-        } finally {
-            threads.shutdownNow();
-        }
+    @net.jqwik.api.Property(tries = 40_000, seed = "1", shrinking = ShrinkingMode.OFF)
+    void holdsInManyScenarios(@ForAll Faults faults, @ForAll boolean fiveServers, @ForAll("seeds") long seed) {
+        SimulatedScenario scenario = SimulatedScenario.of(seed, faults, fiveServers ? 5 : 3, SimulatedCorpus.NEAR);
+        Simulation simulation = Simulation.run(scenario, Mutant.NONE);
+        assertThat(simulation.properties().stream().map(broken -> shortestTrace(scenario, broken)))
+                .isEmpty();
+        grants += simulation.grants;
+    }
+
+    private static String shortestTrace(SimulatedScenario scenario, Property broken) {
+        SimulatedScenario small = Simulation.shrink(scenario, Mutant.NONE, broken);
+        return broken + " " + small + "\n" + String.join("\n", Simulation.traceOf(small, Mutant.NONE));
+    }
+
+    @Override
+    protected void assertCoverage(int tries) {
+        assertThat(grants).isGreaterThan(tries);
     }
 }

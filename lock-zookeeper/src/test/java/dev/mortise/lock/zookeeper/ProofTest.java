@@ -2,9 +2,12 @@ package dev.mortise.lock.zookeeper;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.VirtualTimeProperty;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -12,10 +15,12 @@ import org.junit.jupiter.api.Test;
  * and then, a follower that is paused now and then, ways between them that deliver in order and whenever they like, and a client
  * that asks whenever it likes. The session must never end before the proof says.
  */
-class ProofTest {
+class ProofTest extends VirtualTimeProperty {
     private static final long HALF_TICK = 100;
     private static final long TIMEOUT = 1200;
     private static final int SEEDS = 3_000;
+
+    private int extended;
 
     /** What is under way: in the order of its sending, and not before its time. */
     private static final class Way {
@@ -161,15 +166,18 @@ class ProofTest {
         };
     }
 
-    @Test
-    void theSessionNeverEndsBeforeItIsPromisedTo() {
-        assertThat(worstOf(ProofTest::proof, false)).isLessThanOrEqualTo(0);
+    /** Also when the leader pauses: it resumes its pings as soon as it resumes at all. */
+    @Property(tries = 2 * SEEDS, seed = "1")
+    void theSessionNeverEndsBeforeItIsPromisedTo(@ForAll("seeds") long seed, @ForAll boolean leaderPauses) {
+        fromLeader = new Way();
+        Judge proof = proof();
+        assertThat(worst(seed, leaderPauses, proof)).isLessThanOrEqualTo(0);
+        extended += proof.end() > TIMEOUT ? 1 : 0;
     }
 
-    /** It goes on with pinging as soon as it goes on at all. */
-    @Test
-    void norWhereTheLeaderIsPaused() {
-        assertThat(worstOf(ProofTest::proof, true)).isLessThanOrEqualTo(0);
+    @Override
+    protected void assertCoverage(int tries) {
+        assertThat(extended).as("sessions whose proven end moved").isGreaterThan(tries / 10);
     }
 
     /** The model is one that shows mistakes: each answered write taken for a sign of life. */
