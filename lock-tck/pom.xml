@@ -39,6 +39,13 @@
       <artifactId>junit-jupiter</artifactId>
       <scope>compile</scope>
     </dependency>
+    <!-- The aggregate, after JUnit: Maven then prefers the JUnit Platform version of Jupiter (ours or the author's) to
+         jqwik's. A direct dependency on jqwik-engine would be nearer and mix the two. -->
+    <dependency>
+      <groupId>net.jqwik</groupId>
+      <artifactId>jqwik</artifactId>
+      <scope>compile</scope>
+    </dependency>
   </dependencies>
 
   <build>

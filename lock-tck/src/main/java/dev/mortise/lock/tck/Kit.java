@@ -42,8 +42,6 @@ final class Kit implements AutoCloseable {
     /** Where the shortest lease is freed only after so many times what scenarios need, more goes on side by side. */
     private static final int LONG = 3;
 
-    private static final int LONGEST = 12;
-
     /** Scenarios with faults side by side, where the store has so many networks. */
     private static final int PLACES = 4;
 
@@ -90,6 +88,8 @@ final class Kit implements AutoCloseable {
     private final Set<String> processNames = new LinkedHashSet<>();
     private String processes = "not started";
     private int playedSchedules;
+    private int generatedScenarios;
+    private int generatedSchedules;
     private Duration shrinking = Duration.ZERO;
     private @Nullable Schedules schedules;
 
@@ -212,6 +212,18 @@ final class Kit implements AutoCloseable {
 
     int playedScenarios() {
         return playedScenarios;
+    }
+
+    int playedSchedules() {
+        return playedSchedules;
+    }
+
+    int generatedScenarios() {
+        return generatedScenarios;
+    }
+
+    int generatedSchedules() {
+        return generatedSchedules;
     }
 
     Guarantees guarantees() {
@@ -440,9 +452,7 @@ final class Kit implements AutoCloseable {
                         || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
                 .toList();
         List<Scenario> all = new ArrayList<>(corpus);
-        for (int i = 0; i < scenarios; i++) {
-            all.add(Scenario.raw(seed + i, LONGEST));
-        }
+        all.addAll(ScenarioGenerator.backendCalls().generate(seed, scenarios));
         List<Phase> beside = new ArrayList<>();
         if (waitsMostly()) {
             asked.stream()
@@ -484,18 +494,11 @@ final class Kit implements AutoCloseable {
         long until = System.nanoTime() + longer.toNanos();
         long next = seed + Math.max(scenarios, 1_000);
         while (System.nanoTime() < until) {
-            List<Scenario> raw = new ArrayList<>();
-            List<Scenario> generated = new ArrayList<>();
-            for (int i = 0; i < 120; i++) {
-                raw.add(Scenario.raw(next + i, LONGEST));
-            }
+            List<Scenario> raw = ScenarioGenerator.backendCalls().generate(next, 120);
             play(raw, delays.shortLease(guarantees(), 1));
             Schedules players = schedules;
             if (players != null) {
-                for (int i = 0; i < 16; i++) {
-                    generated.add(players.generated(next + i));
-                }
-                playProcesses(generated, until);
+                playProcesses(players.generated(next, 16), until);
             }
             next += raw.size();
             progress.accept(String.format(
@@ -685,6 +688,7 @@ final class Kit implements AutoCloseable {
     private synchronized void take(Scenario scenario, Duration lease, History history) {
         Verdict verdict = check(history);
         playedScenarios++;
+        generatedScenarios += scenario.isGenerated() ? 1 : 0;
         note(scenario, lease, history, verdict, false);
     }
 
@@ -696,10 +700,7 @@ final class Kit implements AutoCloseable {
         }
         Integer asked = Integer.getInteger("mortise.tck.schedules");
         long until = asked == null ? System.nanoTime() + delays.schedules().toNanos() : Long.MAX_VALUE;
-        List<Scenario> generated = new ArrayList<>();
-        for (int i = 0; i < (asked == null ? SCHEDULES : asked); i++) {
-            generated.add(players.generated(seed + i));
-        }
+        List<Scenario> generated = players.generated(seed, asked == null ? SCHEDULES : asked);
         List<Scenario> first = new ArrayList<>(players.fixed(seed));
         // Some of those that nobody has thought of, however slow it all is.
         int some = Math.min(SCHEDULES / 4, generated.size());
@@ -738,6 +739,7 @@ final class Kit implements AutoCloseable {
             players.play(all, until, (scenario, history, verdict) -> {
                 synchronized (this) {
                     playedSchedules++;
+                    generatedSchedules += scenario.isGenerated() ? 1 : 0;
                     processNames.addAll(Schedules.names(history));
                     note(scenario, players.lease(), history, verdict, true);
                 }
@@ -859,7 +861,8 @@ final class Kit implements AutoCloseable {
             }
             return false;
         };
-        failure.scenario.shrink(fails);
+        long halfTime = began + (until - began) / 2;
+        Shrinker.shrink(failure.scenario, fails, () -> !clock.isVirtual() && System.nanoTime() > halfTime);
         shrinking = shrinking.plus(Duration.ofNanos(System.nanoTime() - began));
         if (Thread.interrupted()) {
             throw new InterruptedException();

@@ -114,7 +114,7 @@ public abstract class LockTck {
     }
 
     private static void report(Kit run, String title, String file, Instant started, long began) throws IOException {
-        String replay = "mvn test -Dtest=" + title + " '-DargLine=-Dmortise.tck.{}'";
+        String replay = "mvn test -Dtest=" + title + " '-Dmortise.tck.{}'";
         new Report(run, title, replay, started, Duration.ofNanos(System.nanoTime() - began))
                 .write(Path.of("target", "lock-tck"), file);
     }

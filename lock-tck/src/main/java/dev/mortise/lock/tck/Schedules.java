@@ -24,7 +24,6 @@ import org.jspecify.annotations.Nullable;
  * For one thread.
  */
 final class Schedules implements AutoCloseable {
-    private static final int LONGEST = 14;
 
     /** For fewer scenarios it does not pay to start the processes that would play half of them. */
     private static final int WORTH = 10;
@@ -89,8 +88,8 @@ final class Schedules implements AutoCloseable {
         return declared;
     }
 
-    Scenario generated(long seed) {
-        return Scenario.processes(seed, LONGEST, faults());
+    List<Scenario> generated(long firstSeed, int count) {
+        return ScenarioGenerator.schedules(faults()).generate(firstSeed, count);
     }
 
     /** The fixed ones, and one with two faults in a row, which the seed chooses. */

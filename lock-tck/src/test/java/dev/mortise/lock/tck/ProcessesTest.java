@@ -101,9 +101,7 @@ class ProcessesTest {
 
     private static List<Scenario> enough(Schedules schedules) {
         List<Scenario> all = new ArrayList<>(schedules.fixed(1));
-        for (int seed = 1; seed <= 6; seed++) {
-            all.add(schedules.generated(seed));
-        }
+        all.addAll(schedules.generated(1, 6));
         return all;
     }
 

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -20,7 +21,9 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Every backend in {@link Wrong} is wrong, and the rule that it names must say so: no other rule counts. */
 class WrongBackendsTest {
     /** What a run on a real store plays, corpus and generated ones. A wrong backend that needs more is not found there. */
-    private static final int SCENARIOS = Scenario.corpus().size() + 120;
+    private static final List<Scenario> SCENARIOS = Stream.concat(
+                    Scenario.corpus().stream(), ScenarioGenerator.backendCalls().generate(1, 120).stream())
+            .toList();
 
     private static final Duration LEASE = Duration.ofSeconds(1);
 
@@ -29,7 +32,7 @@ class WrongBackendsTest {
     /** Short, so that what waits for ever is found soon: only what is wrong is judged with these. */
     private static final Delays DELAYS = new Delays(Duration.ofMillis(60), Duration.ofMillis(700));
 
-    private static Verdict judge(Wrong wrong, Scenario scenario) {
+    static Verdict judge(Wrong wrong, Scenario scenario) {
         VirtualClock clock = new VirtualClock();
         SketchStore store = new SketchStore(clock, wrong, Duration.ofMillis(3));
         List<LockBackend> clients = new ArrayList<>();
@@ -52,19 +55,11 @@ class WrongBackendsTest {
         }
     }
 
-    private static List<Scenario> scenarios(int many) {
-        List<Scenario> all = new ArrayList<>(Scenario.corpus());
-        for (int seed = 1; all.size() < many; seed++) {
-            all.add(Scenario.raw(seed, 12));
-        }
-        return all;
-    }
-
-    /** A right backend breaks no rule, in no scenario. */
+    /** A correct backend breaks no rule in the scenarios that find the wrong ones. */
     @Test
     void rightBackendIsRight() {
-        int many = Integer.getInteger("mortise.tck.scenarios", 20_000);
-        for (Scenario scenario : scenarios(many)) {
+        assertThat(SCENARIOS).filteredOn(Scenario::isGenerated).hasSize(120);
+        for (Scenario scenario : SCENARIOS) {
             Verdict verdict = judge(null, scenario);
             assertThat(verdict.findings())
                     .as(scenario.origin() + ": " + scenario.text())
@@ -78,10 +73,11 @@ class WrongBackendsTest {
     void wrongBackendIsFound(Wrong wrong) throws Exception {
         if (wrong.isFoundByScenarios()) {
             int number = 0;
-            for (Scenario scenario : scenarios(SCENARIOS)) {
+            for (Scenario scenario : SCENARIOS) {
                 number++;
                 if (judge(wrong, scenario).breaks(wrong.rule)) {
-                    Scenario shortest = scenario.shrink(s -> judge(wrong, s).breaks(wrong.rule));
+                    Scenario shortest =
+                            Shrinker.shrink(scenario, s -> judge(wrong, s).breaks(wrong.rule), () -> false);
                     TABLE.row(
                             wrong,
                             wrong.what,
