@@ -5,6 +5,8 @@ module dev.mortise.lock {
 
     exports dev.mortise.lock;
     exports dev.mortise.lock.spi;
+    // Not public API. The export is unqualified because backends may be on the class path.
+    exports dev.mortise.lock.internal;
 
     uses dev.mortise.lock.spi.BackendProvider;
 }

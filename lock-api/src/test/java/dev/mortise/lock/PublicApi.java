@@ -157,7 +157,8 @@ public final class PublicApi {
     }
 
     private static boolean isPublished(Class<?> type) {
-        return !type.isAnonymousClass()
+        return !type.getPackageName().endsWith(".internal")
+                && !type.isAnonymousClass()
                 && !type.isLocalClass()
                 && isVisible(type.getModifiers(), type)
                 && (type.getDeclaringClass() == null || isPublished(type.getDeclaringClass()));

@@ -16,6 +16,9 @@ public final class Logging {
     private static final String CONFIGURATION = """
             handlers=java.util.logging.ConsoleHandler
             .level=WARNING
+            # INFO reaches the kit's report, not the console.
+            dev.mortise.level=INFO
+            java.util.logging.ConsoleHandler.level=WARNING
             java.util.logging.SimpleFormatter.format=mortise: warning: %5$s%n
             """;
 
@@ -30,5 +33,9 @@ public final class Logging {
         if (System.getProperty("java.util.logging.config.file") == null) {
             System.getProperties().putIfAbsent("java.util.logging.config.class", Logging.class.getName());
         }
+    }
+
+    static boolean isInstalled() {
+        return Logging.class.getName().equals(System.getProperty("java.util.logging.config.class"));
     }
 }

@@ -1,16 +1,15 @@
 package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Providers;
+import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.TckRun;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 import sun.misc.Signal;
@@ -81,7 +80,17 @@ final class Tck implements SignalHandler {
                         + Text.quoted(text));
     }
 
+    private void requireBackend() throws Failure {
+        String scheme = StoreUri.parse(store.uri, store.options).scheme();
+        try {
+            Providers.find().of(scheme);
+        } catch (IllegalArgumentException e) {
+            throw new Failure(Failure.USAGE, e.getMessage() + "; for your own backend, list its jars in CLASSPATH", e);
+        }
+    }
+
     int call() throws Failure {
+        requireBackend();
         for (String name : List.of("INT", "TERM", "HUP")) {
             try {
                 Signal.handle(new Signal(name), this);
@@ -90,8 +99,9 @@ final class Tck implements SignalHandler {
             }
         }
         TckRun.Result result;
-        try {
+        try (DeferredWarnings warnings = new DeferredWarnings()) {
             result = run();
+            warnings.shownIn(result.overview());
         } catch (InterruptedException e) {
             return interrupted();
         } catch (IOException e) {
@@ -136,16 +146,14 @@ final class Tck implements SignalHandler {
         if (fence != null) {
             out.println("protected: a table in " + Text.visible(fence) + ", behind JdbcFence");
         }
-        Map<String, List<String>> reasons = new LinkedHashMap<>();
-        result.notTested()
-                .forEach((rule, reason) ->
-                        reasons.computeIfAbsent(reason, r -> new ArrayList<>()).add(rule));
-        reasons.forEach((reason, rules) ->
-                out.println("not tested: " + String.join(", ", rules) + " (" + Text.visible(reason) + ")"));
         result.broken().values().forEach(message -> {
             out.println();
             message.lines().map(Text::visible).forEach(out::println);
         });
+        if (!result.broken().isEmpty()) {
+            out.println();
+        }
+        result.overview().stream().flatMap(String::lines).forEach(out::println);
         out.println("report: " + Text.visible(folder.resolve("report.html").toString()) + " and report.json");
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.redis.RedisServer;
@@ -154,17 +155,51 @@ class TckTest {
         }
     }
 
+    @Test
+    void warningAboutTheDeploymentAppearsOnceInEachOutput() throws Exception {
+        String warning = "keeps nothing over a restart";
+        try (RedisServer server = new RedisServer("--appendonly", "no", "--save", "")) {
+            String version = "Redis " + server.info("server").get("redis_version");
+            Mortise run = start("redis://127.0.0.1:" + server.port(), "--replay", TURNS, "--no-processes");
+            assertHolds(run);
+            assertThat(run.err()).doesNotContain(warning);
+            for (String output : List.of(
+                    run.out(),
+                    Files.readString(report().resolve("report.html")),
+                    Files.readString(report().resolve("report.json")))) {
+                assertThat(output)
+                        .containsOnlyOnce(warning)
+                        .containsSubsequence(warning, version, "LOW")
+                        .doesNotContain("&#x2713;", "has no Faults");
+            }
+        }
+    }
+
+    /** Managed services often forbid CONFIG. */
+    @Test
+    @Slow("report wording")
+    void checkThatWasNotPermittedIsReported() throws Exception {
+        try (RedisServer server = new RedisServer("--appendonly", "no")) {
+            server.ask("ACL", "SETUSER", "default", "-config");
+            Mortise run = start("redis://127.0.0.1:" + server.port(), "--replay", TURNS, "--no-processes");
+            assertHolds(run);
+            assertThat(run.out() + run.err()).containsOnlyOnce("may not ask for CONFIG");
+        }
+    }
+
     /** Ctrl-C ends the run; what it has locked by then is released. */
     @Test
     void interrupted() throws Exception {
-        try (RedisServer server = new RedisServer("--appendonly", "yes")) {
+        try (RedisServer server = new RedisServer("--appendonly", "no", "--save", "")) {
             Mortise run = start("redis://127.0.0.1:" + server.port(), "--no-processes", "--prefix", "tck-mine-");
             awaitErr(run, "scenarios");
             await().atMost(Mortise.LONG)
                     .until(() -> keys(server).stream().anyMatch(key -> key.matches("mortise:\\{tck-mine-.*}:lock")));
             Processes.signal("INT", run.pid());
             assertThat(run.exit()).as(run.err()).isEqualTo(130);
-            assertThat(run.err()).contains("ended by signal 2; what was locked is released");
+            assertThat(run.err())
+                    .contains("ended by signal 2; what was locked is released")
+                    .containsOnlyOnce("keeps nothing over a restart");
             assertNothingIsHeld(server);
         }
     }
@@ -183,7 +218,10 @@ class TckTest {
                 .as("ended; said: " + run.err())
                 .isTrue();
         assertThat(run.exit()).as(run.err() + run.out()).isZero();
-        assertThat(run.out()).contains(" rules hold, 0 broken, ").doesNotContain(SECRET);
+        assertThat(run.out())
+                .contains(" rules hold, 0 broken, ")
+                .containsPattern("server version: \\w+ \\d+\\.\\d+")
+                .doesNotContain(SECRET);
         assertThat(run.err()).contains("rule 5.6 holds").doesNotContain(SECRET);
     }
 

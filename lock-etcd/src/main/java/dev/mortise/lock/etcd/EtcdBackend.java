@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -40,7 +41,7 @@ import org.jspecify.annotations.Nullable;
  * <p>An acquire that arrives after its release finds its lease revoked, and does nothing. So a lease goes back to the pool only
  * after an answered acquire and a release that removed the key.
  */
-final class EtcdBackend implements LockBackend {
+final class EtcdBackend implements LockBackend, ServerVersions {
     private static final Logger LOG = System.getLogger(EtcdBackend.class.getName());
 
     private static final Duration LONGEST = Duration.ofDays(365);
@@ -228,6 +229,11 @@ final class EtcdBackend implements LockBackend {
                 .claimPerLease(true)
                 .outlivesClient(false)
                 .build();
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return wire.versions();
     }
 
     @Override

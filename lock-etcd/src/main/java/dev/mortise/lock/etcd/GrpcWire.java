@@ -57,6 +57,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
@@ -90,8 +91,7 @@ final class GrpcWire implements Wire {
 
     private static final int[] REPAIRED_3_5 = {3, 5, 13};
 
-    /** Of which stores it has been said that their version is faulty: once is enough. */
-    private static final java.util.Set<String> TOLD = java.util.concurrent.ConcurrentHashMap.newKeySet();
+    private final Set<String> versions = java.util.concurrent.ConcurrentHashMap.newKeySet();
 
     private final String shown;
     private final List<Server> servers = new ArrayList<>();
@@ -1129,6 +1129,11 @@ final class GrpcWire implements Wire {
         return repaired;
     }
 
+    @Override
+    public Set<String> versions() {
+        return Set.copyOf(versions);
+    }
+
     private static boolean isAnswered(Future<?> future) {
         if (!future.isDone()) {
             return false;
@@ -1150,7 +1155,7 @@ final class GrpcWire implements Wire {
         if (before(has, new int[] {3, 4, 0})) {
             throw new Trouble(server.shown() + " is of version " + version, "use etcd 3.4 or later", false, null);
         }
-        if (isFaulty(has) && TOLD.add(shown + " " + version)) {
+        if (versions.add("etcd " + version) && isFaulty(has)) {
             LOG.log(
                     Level.WARNING,
                     shown + ": " + server.shown() + " is of version " + version + ", in which a leader that was stopped"

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -204,6 +205,11 @@ interface Wire extends AutoCloseable {
      * @return whether all servers that were reached are known to leave the leases of a new leader alone
      */
     boolean probe(String prefix, Limit limit) throws Trouble, InterruptedException;
+
+    /** The server versions that {@link #probe} found. */
+    default Set<String> versions() {
+        return Set.of();
+    }
 
     boolean isClosed();
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Kept;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Taken;
@@ -61,7 +62,7 @@ import org.jspecify.annotations.Nullable;
  * of its own, because nothing wakes a thread that reads an answer; renewals of several claims run on some, so that one
  * that hangs does not hold up the others.
  */
-final class AdvisoryBackend implements LockBackend {
+final class AdvisoryBackend implements LockBackend, ServerVersions {
     /** How many wait in the server's queue, each with a session; who comes later comes again. */
     static final int WAITING = 8;
 
@@ -209,6 +210,11 @@ final class AdvisoryBackend implements LockBackend {
             throw e;
         }
         return backend;
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return uninterrupted("read the server version", false, callEnd(), line -> Set.of(line.db.serverVersion()));
     }
 
     @Override

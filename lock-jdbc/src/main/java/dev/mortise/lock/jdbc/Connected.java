@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import java.sql.DatabaseMetaData;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -28,6 +29,11 @@ final class Connected {
 
     interface Reader<T> {
         T read(ResultSet row) throws SQLException;
+    }
+
+    String serverVersion() throws SQLException {
+        DatabaseMetaData database = session.connection().getMetaData();
+        return database.getDatabaseProductName() + " " + database.getDatabaseProductVersion();
     }
 
     void close() {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -43,7 +44,7 @@ import org.jspecify.annotations.Nullable;
  * statement wait, for a row that somebody has locked, there are several sessions, and renewals have some of their own.
  * The waits are ours and not the driver's, so that they end at an interrupt, a deadline and {@link #close}.
  */
-final class TableBackend implements LockBackend {
+final class TableBackend implements LockBackend, ServerVersions {
     /** How soon a loser may come back: about the time of a commit. The caller lengthens it from try to try. */
     private static final Duration PAUSE = Duration.ofMillis(5);
 
@@ -131,6 +132,11 @@ final class TableBackend implements LockBackend {
                 return size() > REMEMBERED;
             }
         };
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return uninterrupted("read the server version", Effect.NONE, (db, since) -> Set.of(db.serverVersion()));
     }
 
     @Override

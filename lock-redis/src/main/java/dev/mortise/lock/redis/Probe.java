@@ -4,9 +4,11 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Protocol;
 import redis.clients.jedis.exceptions.JedisDataException;
@@ -18,6 +20,7 @@ final class Probe {
     private final String store;
     private final int replicas;
     private final boolean cluster;
+    private final Set<String> versions = new HashSet<>();
 
     /**
      * @param replicas how many are needed
@@ -55,6 +58,16 @@ final class Probe {
         requireKeepsKeys(server, facts);
         requireReplicas(server, facts);
         tellOfPersistence(server, facts, answers.get(1));
+        if (facts.containsKey("valkey_version")) {
+            versions.add("Valkey " + facts.get("valkey_version"));
+        } else if (facts.containsKey("redis_version")) {
+            versions.add("Redis " + facts.get("redis_version"));
+        }
+    }
+
+    /** The versions of the servers probed so far. */
+    Set<String> versions() {
+        return Set.copyOf(versions);
     }
 
     private static Map<String, String> facts(String info) {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -21,6 +22,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -45,7 +47,7 @@ import redis.clients.jedis.exceptions.JedisRedirectionException;
  *
  * <p>An acquire that arrives after its release, by another connection or late, finds a mark and takes nothing.
  */
-final class RedisBackend implements LockBackend {
+final class RedisBackend implements LockBackend, ServerVersions {
     private static final Logger LOG = System.getLogger(RedisBackend.class.getName());
 
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
@@ -97,6 +99,7 @@ final class RedisBackend implements LockBackend {
     private final boolean slotted;
     private final Servers servers;
     private final Subscriber hints;
+    private volatile Set<String> versions = Set.of();
     private final BackendContext context;
     private final AtomicBoolean toldOfSilence = new AtomicBoolean();
 
@@ -159,6 +162,7 @@ final class RedisBackend implements LockBackend {
             if (looked == 0 && silent != null) {
                 throw silent;
             }
+            versions = probe.versions();
             fine = true;
             return this;
         } catch (Trouble e) {
@@ -183,6 +187,11 @@ final class RedisBackend implements LockBackend {
         } finally {
             servers.giveBack(link);
         }
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return versions;
     }
 
     @Override

@@ -10,6 +10,7 @@ import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -48,6 +49,7 @@ final class Opening {
     private final Terms terms;
     private final boolean termsGiven;
     private final BackendContext context;
+    private final Set<String> versions = new HashSet<>();
     private final Protocol.Alarm alarm;
 
     /** Makes the ways to the servers; the argument is the node timeout in nanoseconds. */
@@ -156,7 +158,7 @@ final class Opening {
     LockBackend open() {
         return opened("open", (protocol, close) -> {
             await("open", protocol.start(), terms.longestMillis() * 3 + 10_000);
-            return new RedlockBackend(store, protocol, context, close);
+            return new RedlockBackend(store, versions, protocol, context, close);
         });
     }
 
@@ -288,6 +290,7 @@ final class Opening {
         if (major < 6 || (major == 6 && number(parts, 1) < 2)) {
             throw refuse(name + " has version " + version, "use Redis 6.2 or later");
         }
+        versions.add(info.containsKey("valkey_version") ? "Valkey " + info.get("valkey_version") : "Redis " + version);
         if ("1".equals(info.get("cluster_enabled"))) {
             throw refuse(name + " is part of a cluster", "name independent servers, which are in no cluster");
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Protocol.Acquisition;
 import dev.mortise.lock.redlock.Protocol.Outcome;
@@ -21,13 +22,14 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /** The {@link Protocol} as a backend: blocks on its futures, and says in words what it answers. */
-final class RedlockBackend implements LockBackend {
+final class RedlockBackend implements LockBackend, ServerVersions {
     static final Duration SHORTEST_LEASE = Duration.ofMillis(100);
     static final Duration LONGEST_LEASE = Duration.ofSeconds(30);
     static final Duration ATTEMPT = Duration.ofSeconds(1);
@@ -44,6 +46,7 @@ final class RedlockBackend implements LockBackend {
     private static final Duration LONGEST_PAUSE = Duration.ofMillis(200);
 
     private final String store;
+    private final Set<String> versions;
     private final Protocol protocol;
     private final BackendContext context;
     private final Guarantees guarantees;
@@ -60,8 +63,9 @@ final class RedlockBackend implements LockBackend {
      *
      * @param store as people know it, without secrets
      */
-    RedlockBackend(String store, Protocol protocol, BackendContext context, Runnable onClose) {
+    RedlockBackend(String store, Set<String> versions, Protocol protocol, BackendContext context, Runnable onClose) {
         this.store = store;
+        this.versions = Set.copyOf(versions);
         this.protocol = protocol;
         this.context = context;
         this.longestMillis = protocol.terms().longestMillis();
@@ -99,6 +103,11 @@ final class RedlockBackend implements LockBackend {
 
     private static long nanos(Duration duration) {
         return duration.compareTo(Duration.ofDays(1)) > 0 ? Duration.ofDays(1).toNanos() : duration.toNanos();
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return versions;
     }
 
     @Override

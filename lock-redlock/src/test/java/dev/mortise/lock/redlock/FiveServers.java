@@ -77,7 +77,7 @@ final class FiveServers implements Store, Faults {
                 timeout,
                 line -> {});
         return deployment.opened(
-                new RedlockBackend("mistaken", protocol, Deployment.context(callTimeout), connector::close));
+                new RedlockBackend("mistaken", Set.of(), protocol, Deployment.context(callTimeout), connector::close));
     }
 
     /** A fresh claim comes to the last two servers a moment later: evicted in between, it would come back there. */

@@ -99,11 +99,11 @@ final class FaultRules {
             return "others use this store, and nothing may befall it; not tested: " + kit.notTested.keySet();
         }
         if (rule == Rule.R7_10) {
-            return "the Store's Faults cannot cause " + Fault.REQUESTS_LATE;
+            return "this test setup cannot inject " + Fault.REQUESTS_LATE;
         }
         return rule == Rule.R6_6
                 ? "no event can be caused here that is not declared"
-                : "the Store's Faults can cause nothing that is declared";
+                : "this test setup cannot inject any of the declared faults";
     }
 
     private Set<StoreEvent> declared() {

@@ -62,6 +62,7 @@ final class Kit implements AutoCloseable {
             Rule.Scope.EVENTS);
 
     final Store store;
+    final Deployment deployment = new Deployment();
     private final Clock clock;
 
     /** Null where time is virtual. */
@@ -90,6 +91,7 @@ final class Kit implements AutoCloseable {
     private int playedSchedules;
     private int generatedScenarios;
     private int generatedSchedules;
+    private long killedClients;
     private Duration shrinking = Duration.ZERO;
     private @Nullable Schedules schedules;
 
@@ -226,10 +228,18 @@ final class Kit implements AutoCloseable {
         return generatedSchedules;
     }
 
+    long killedClients() {
+        return killedClients;
+    }
+
     Guarantees guarantees() {
         Guarantees known = guarantees;
         if (known == null) {
-            known = clients(0).get(0).guarantees();
+            known = deployment.inspect(() -> clients(0).get(0)).guarantees();
+            if (alone) {
+                // Later warnings would be about the faults that the kit injects.
+                deployment.stopCollecting();
+            }
             guarantees = known;
         }
         return known;
@@ -409,12 +419,10 @@ final class Kit implements AutoCloseable {
     private String unseen(Rule rule) {
         boolean faults = store.faults().isPresent();
         if (rule.scope == Rule.Scope.FAULTS && !faults) {
-            return "the Store has no Faults: its answers cannot be delayed";
+            return "this test setup cannot delay responses";
         }
         if (rule.scope == Rule.Scope.HOLD_UP && !holdsUp()) {
-            return faults
-                    ? "the Store's Faults have no holdUp: no request can be made to wait in the store"
-                    : "the Store has no Faults: no request can be made to wait in the store";
+            return "this test setup cannot make a request wait in the store";
         }
         if (rule == Rule.R4_7 && tries.getOrDefault(Rule.R4_4, 0) > 0) {
             return "no refusal named a rest, which a backend need not";
@@ -739,6 +747,9 @@ final class Kit implements AutoCloseable {
             players.play(all, until, (scenario, history, verdict) -> {
                 synchronized (this) {
                     playedSchedules++;
+                    killedClients += history.events().stream()
+                            .filter(event -> event.op() == Op.KILL)
+                            .count();
                     generatedSchedules += scenario.isGenerated() ? 1 : 0;
                     processNames.addAll(Schedules.names(history));
                     note(scenario, players.lease(), history, verdict, true);
@@ -936,6 +947,7 @@ final class Kit implements AutoCloseable {
                 closeClients();
             }
         } finally {
+            deployment.stopCollecting();
             if (lag != null) {
                 lag.close();
             }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -188,11 +189,16 @@ final class LiveStore implements Store {
     }
 
     /** A client that tells what it has asked for. */
-    private final class Client implements LockBackend {
+    private final class Client implements LockBackend, ServerVersions {
         private final LockBackend client;
 
         Client(LockBackend client) {
             this.client = client;
+        }
+
+        @Override
+        public Set<String> serverVersions() {
+            return client instanceof ServerVersions known ? known.serverVersions() : Set.of();
         }
 
         @Override

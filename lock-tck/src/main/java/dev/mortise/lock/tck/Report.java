@@ -62,6 +62,7 @@ final class Report {
     private final Instant started;
     private final Duration took;
     private final List<Result> results;
+    private final Overview overview;
     private final @Nullable String secret;
 
     /**
@@ -77,6 +78,7 @@ final class Report {
         this.started = started;
         this.took = took;
         results = List.copyOf(kit.results().values());
+        overview = Overview.of(kit);
         secret = kit.store
                 .uri()
                 .flatMap(uri -> StoreUri.parse(uri, kit.store.options()).password())
@@ -89,6 +91,15 @@ final class Report {
         Files.createDirectories(folder.resolve(name).toAbsolutePath().getParent());
         Files.writeString(folder.resolve(name + ".json"), json(), StandardCharsets.UTF_8);
         Files.writeString(folder.resolve(name + ".html"), html(), StandardCharsets.UTF_8);
+    }
+
+    /** The warnings and the overview as lines of plain text. */
+    List<String> overview() {
+        return Stream.concat(
+                        overview.warnings().stream().map(warning -> "warning: " + warning),
+                        overview.lines().stream().map(line -> line.label() + ": " + line.text()))
+                .map(line -> String.valueOf(clean(line)))
+                .toList();
     }
 
     String json() {
@@ -128,6 +139,21 @@ final class Report {
                 Stream.of(Rule.values())
                         .filter(rule -> rule.scope != Rule.Scope.CLIENT)
                         .allMatch(kit.results()::containsKey));
+        all.put(
+                "broken",
+                results.stream()
+                        .filter(r -> r.status() == Status.FAILED)
+                        .map(r -> r.rule().number())
+                        .toList());
+        all.put("warnings", overview.warnings());
+        all.put("serverVersion", overview.serverVersion().orElse("unknown"));
+        all.put("stakes", overview.stakes().map(Enum::name).orElse("none"));
+        all.put(
+                "rulesNotTested",
+                overview.untestedRules().values().stream().flatMap(List::stream).toList());
+        all.put(
+                "eventsNotTested",
+                overview.untestedEvents().keySet().stream().map(Enum::name).toList());
         all.put("store", page ? entries(kit.store.about()) : kit.store.about());
         all.put("run", page ? entries(run(true)) : run(false));
         all.put("declared", page ? Map.of("entries", entries(declared(true))) : declared(false));
@@ -143,6 +169,12 @@ final class Report {
                     results.stream()
                             .filter(r -> r.status() == Status.FAILED)
                             .map(r -> rule(r, true))
+                            .toList());
+            all.put("warned", !overview.warnings().isEmpty());
+            all.put(
+                    "overview",
+                    overview.lines().stream()
+                            .map(line -> Map.of("key", line.label(), "value", line.text()))
                             .toList());
             all.put("unsafe", !kit.shown.isEmpty());
             all.put(
@@ -164,10 +196,12 @@ final class Report {
         long passed = many(results, Status.PASSED);
         long failed = many(results, Status.FAILED);
         long skipped = many(results, Status.SKIPPED);
+        int warnings = overview.warnings().size();
         return passed
                 + (passed == 1 ? " rule holds" : " rules hold")
                 + (failed == 0 ? "" : ", " + failed + " broken")
-                + (skipped == 0 ? "" : ", " + skipped + " not tested");
+                + (skipped == 0 ? "" : ", " + skipped + " not tested")
+                + (warnings == 0 ? "" : ", " + warnings + (warnings == 1 ? " warning" : " warnings"));
     }
 
     private static long many(Collection<Result> results, Status status) {
@@ -310,15 +344,10 @@ final class Report {
             }
         });
         row.put("caused", faults);
-        String otherwise = switch (event) {
-            case RELEASE_AND_EXPIRY -> "in all scenarios";
-            case CLIENT_CRASH -> "clients in processes: " + kit.processes();
-            default ->
-                kit.store
-                        .faults()
-                        .map(f -> f.impossible().getOrDefault(event, "no fault of this kind can be caused here"))
-                        .orElse("the Store has no Faults");
-        };
+        String untested = overview.untestedEvents().get(event);
+        String otherwise = untested != null
+                ? "not tested: " + untested
+                : event == StoreEvent.CLIENT_CRASH ? "clients in processes: " + kit.processes() : "in all scenarios";
         if (page) {
             row.put("name", said(event));
             row.put("faults", said.isEmpty() ? otherwise : String.join(", ", said));

@@ -183,13 +183,13 @@ public final class TckRun {
         } catch (Exception e) {
             throw new IllegalStateException("the run was ended by " + e, e);
         }
+        Duration took = Duration.ofNanos(System.nanoTime() - began);
+        Report report = new Report(kit, "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took);
         Path to = folder;
         if (to != null) {
-            Duration took = Duration.ofNanos(System.nanoTime() - began);
-            new Report(kit, "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took)
-                    .write(to, "report");
+            report.write(to, "report");
         }
-        return new Result(kit);
+        return new Result(kit, report.overview());
     }
 
     /** What a run found. Immutable. */
@@ -198,7 +198,10 @@ public final class TckRun {
         private final Map<String, String> broken = new LinkedHashMap<>();
         private final Map<String, String> notTested = new LinkedHashMap<>();
 
-        private Result(Kit kit) {
+        private final List<String> overview;
+
+        private Result(Kit kit, List<String> overview) {
+            this.overview = overview;
             for (Kit.Result each : kit.results().values()) {
                 String number = each.rule().number();
                 switch (each.status()) {
@@ -207,6 +210,14 @@ public final class TckRun {
                     case SKIPPED -> notTested.put(number, each.message());
                 }
             }
+        }
+
+        /**
+         * Lines for an operator: warnings about the deployment (once each), the server version, the stakes served, and what
+         * was not tested. The wording may change; programs should read the JSON report.
+         */
+        public List<String> overview() {
+            return overview;
         }
 
         /** The numbers of the rules that were tested and hold. */

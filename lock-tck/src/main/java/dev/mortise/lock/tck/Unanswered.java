@@ -92,10 +92,10 @@ final class Unanswered {
     /** Why a rule could not be shown. */
     static String unseen(Rule rule, Store store) {
         if (rule == Rule.R7_12) {
-            return "the Store's Faults cannot cause " + Fault.CONNECTIONS_BROKEN;
+            return "this test setup cannot inject " + Fault.CONNECTIONS_BROKEN;
         }
         if (store.faults().isEmpty()) {
-            return "the Store has no Faults: no answer can be lost";
+            return "this test setup cannot drop responses";
         }
         return rule == Rule.R7_11
                 ? "no call was left without an answer: the client asks again by itself"

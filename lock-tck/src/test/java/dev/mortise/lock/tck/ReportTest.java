@@ -17,6 +17,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -29,16 +31,20 @@ class ReportTest {
     private Path folder;
 
     /** A run in virtual time on a backend that grants what is held, on a store that knows too much of itself. */
-    private static Kit run(Wrong wrong) throws Exception {
+    private static Kit run(Wrong wrong, String... warnings) throws Exception {
         VirtualClock clock = new VirtualClock();
         SketchStore sketch = new SketchStore(clock, wrong, Duration.ofMillis(3));
         Map<String, String> about = new LinkedHashMap<>();
         about.put("store", "a sketch");
+        about.put("version", "9.9.9");
         about.put(EVIL, EVIL);
         about.put("url", "sketch://me:" + SECRET + "@host");
         Store store = new Store() {
             @Override
             public LockBackend connect() {
+                for (String warning : warnings) {
+                    System.getLogger("sketch").log(System.Logger.Level.WARNING, warning);
+                }
                 return sketch.connect();
             }
 
@@ -103,7 +109,7 @@ class ReportTest {
     void pageIsReadInABrowser() throws Exception {
         Path target = Files.createDirectories(Path.of("target", "report-test"));
         try (Kit broken = run(Wrong.NO_CHECK);
-                Kit right = run(null);
+                Kit right = run(null, "<script>alert(2)</script> has no persistence");
                 Browser browser = new Browser(folder)) {
             broken.shown.add(new Kit.Shown(
                     Fault.SERVER_KILLED,
@@ -202,6 +208,53 @@ class ReportTest {
         return all;
     }
 
+    @Test
+    void warningAppearsOnceAndReplacesTheTick() throws Exception {
+        try (Kit warned = run(null, "no <b>persistence</b> for " + SECRET);
+                Kit clean = run(null)) {
+            Report report = report(warned);
+            assertThat(report.html())
+                    .containsOnlyOnce("no &lt;b&gt;persistence")
+                    .contains("1 warning")
+                    .doesNotContain("&#x2713;", SECRET);
+            assertThat(report.json()).containsOnlyOnce("no <b>persistence</b> for ***");
+            assertThat(report.overview())
+                    .startsWith(
+                            "warning: no <b>persistence</b> for ***",
+                            "server version: 9.9.9",
+                            "stakes: up to LOW (declared consistency BEST_EFFORT)");
+            assertThat(report(clean).html()).contains("&#x2713;").doesNotContain("Warnings about");
+        }
+    }
+
+    @Test
+    void pageBeginsWithWhatAnOperatorNeeds() throws Exception {
+        try (Kit kit = run(Wrong.NO_CHECK, "no persistence")) {
+            assertThat(report(kit).html())
+                    .containsSubsequence(
+                            "<main>",
+                            "Rule 1.1",
+                            "no persistence",
+                            "9.9.9",
+                            "none, because a rule is broken",
+                            "client crash (no client process was killed)",
+                            "<h2>Store</h2>")
+                    .contains("<td>does not survive</td>", "<td>not tested: ")
+                    .doesNotContain("has no Faults", "&#8211;");
+        }
+    }
+
+    @Test
+    void disabledLoggingIsNotReportedAsNoWarnings() throws Exception {
+        Logger log = Logger.getLogger("dev.mortise.lock");
+        log.setLevel(Level.OFF);
+        try (Kit kit = run(null)) {
+            assertThat(report(kit).overview().get(0)).contains("warnings may be missing");
+        } finally {
+            log.setLevel(null);
+        }
+    }
+
     /** The JSON has the shape that docs/report.md describes, in the same order at each run. */
     @Test
     void jsonIsForPrograms() throws Exception {
@@ -219,6 +272,12 @@ class ReportTest {
                             "failed",
                             "skipped",
                             "complete",
+                            "broken",
+                            "warnings",
+                            "serverVersion",
+                            "stakes",
+                            "rulesNotTested",
+                            "eventsNotTested",
                             "store",
                             "run",
                             "declared",

@@ -5,10 +5,12 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.net.UnknownHostException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -57,6 +59,10 @@ class Connector {
 
     List<InetSocketAddress> addresses() {
         return new ArrayList<>(new ConnectStringParser(hosts.get()).getServerAddresses());
+    }
+
+    Set<String> serverVersions(Duration timeout) {
+        return VersionQuery.of(addresses(), config, timeout);
     }
 
     String hosts() {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -24,6 +25,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
@@ -46,7 +48,7 @@ import org.jspecify.annotations.Nullable;
  * go; nothing but answered writes counts as a sign of life ({@link Proof}); each claim has an end of its own, whatever its session
  * does; and a node whose making was not answered is found again by its owner's name, or removed by it.
  */
-final class ZooKeeperBackend implements LockBackend {
+final class ZooKeeperBackend implements LockBackend, ServerVersions {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     static final Duration LONGEST_LEASE = Duration.ofDays(1);
@@ -215,6 +217,11 @@ final class ZooKeeperBackend implements LockBackend {
         keeper = one;
         long each = Math.max(5_000_000, Math.min(shortest / 10, 400_000_000));
         Object unused = keeper.scheduleWithFixedDelay(this::tend, each, each, TimeUnit.NANOSECONDS);
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return connector.serverVersions(context.callTimeout());
     }
 
     @Override

@@ -1,0 +1,38 @@
+package dev.mortise.lock.zookeeper;
+
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.zookeeper.client.FourLetterWordMain;
+import org.apache.zookeeper.client.ZKClientConfig;
+import org.apache.zookeeper.common.X509Exception;
+
+/** Reads server versions with {@code srvr}, the one four-letter command that servers allow by default. */
+final class VersionQuery {
+    private static final Pattern VERSION = Pattern.compile("Zookeeper version: ([0-9.]+)");
+
+    private VersionQuery() {}
+
+    /** Omits servers that refuse the command or do not respond within the timeout, which applies to each. */
+    static Set<String> of(List<InetSocketAddress> servers, ZKClientConfig config, Duration timeout) {
+        int millis = (int) Math.min(Integer.MAX_VALUE, Math.max(1, timeout.toMillis()));
+        Set<String> versions = new HashSet<>();
+        for (InetSocketAddress server : servers) {
+            try {
+                Matcher response = VERSION.matcher(FourLetterWordMain.send4LetterWord(
+                        server.getHostString(), server.getPort(), "srvr", config, millis));
+                if (response.find()) {
+                    versions.add("ZooKeeper " + response.group(1));
+                }
+            } catch (IOException | X509Exception e) {
+                System.getLogger(VersionQuery.class.getName()).log(System.Logger.Level.DEBUG, "srvr " + server, e);
+            }
+        }
+        return versions;
+    }
+}
