@@ -80,6 +80,12 @@
       </dependency>
       <dependency>
         <groupId>dev.mortise</groupId>
+        <artifactId>lock-tck</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>dev.mortise</groupId>
         <artifactId>lock-redis</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>

@@ -75,6 +75,12 @@
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-tck</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-tck</artifactId>
           <scope>test</scope>
         </dependency>
       </dependencies>

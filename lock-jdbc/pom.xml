@@ -80,6 +80,12 @@
           <scope>test</scope>
         </dependency>
         <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-tck</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
           <groupId>com.zaxxer</groupId>
           <artifactId>HikariCP</artifactId>
           <scope>test</scope>

@@ -63,6 +63,12 @@
         </dependency>
         <dependency>
           <groupId>dev.mortise</groupId>
+          <artifactId>lock-tck</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
           <artifactId>lock-redis</artifactId>
           <type>test-jar</type>
           <scope>test</scope>

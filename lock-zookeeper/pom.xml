@@ -83,6 +83,12 @@
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-tck</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-tck</artifactId>
           <scope>test</scope>
         </dependency>
         <!-- What a server of ZooKeeper expects on its class path, and its POM does not bring. -->

@@ -1,12 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
 /** Locks in a table of H2 keep all rules of {@code docs/spec.md}. */
-class H2TckTest extends LockTck {
+class H2TckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {
         return TableStore.of(

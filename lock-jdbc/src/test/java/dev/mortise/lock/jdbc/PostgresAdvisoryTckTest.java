@@ -1,12 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
 /** Advisory locks of PostgreSQL keep all rules of {@code docs/spec.md}. */
-class PostgresAdvisoryTckTest extends LockTck {
+class PostgresAdvisoryTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {
         return TableStore.of(

@@ -1,13 +1,13 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
 import java.nio.file.Path;
 import java.sql.SQLException;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Locks in a table of SQLite keep all rules of {@code docs/spec.md}. */
-class SqliteTckTest extends LockTck {
+class SqliteTckTest extends StoreTck {
     @TempDir
     static Path folder;
 

@@ -108,11 +108,14 @@ final class TableStore implements Store, Faults {
 
     @Override
     public LockBackend connect(Duration callTimeout) {
-        return table.client(
-                callTimeout,
-                connection -> TestStore.losing(
-                        TestStore.observed(mistake.map(m -> m.apply(connection)).orElse(connection), this::before),
-                        sql -> changesALock(sql) && loses()));
+        return table.client(callTimeout, this::withFaults);
+    }
+
+    /** The connection, with statements that are delayed, held up or left without a response as the kit requests. */
+    Connection withFaults(Connection connection) {
+        return TestStore.losing(
+                TestStore.observed(mistake.map(m -> m.apply(connection)).orElse(connection), this::before),
+                sql -> changesALock(sql) && loses());
     }
 
     /** And is none that a new session begins with, whose answer nobody would miss. */

@@ -1,10 +1,10 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
 
 /** Locks in one Redis keep all rules of {@code docs/spec.md}. */
-class RedisTckTest extends LockTck {
+class RedisTckTest extends StoreTck {
     @Override
     protected Store store() {
         return RedisStore.forTheKit();

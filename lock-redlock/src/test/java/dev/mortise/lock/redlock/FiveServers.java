@@ -59,6 +59,11 @@ final class FiveServers implements Store, Faults {
         return mistake == null ? deployment.client(callTimeout) : mistaken(callTimeout);
     }
 
+    /** The ports that clients connect to. */
+    List<Integer> ports() {
+        return deployment.proxies.stream().map(TcpProxy::port).toList();
+    }
+
     private LockBackend mistaken(Duration callTimeout) {
         Connector connector = new Connector();
         RedisNode.Twins twins = new RedisNode.Twins();

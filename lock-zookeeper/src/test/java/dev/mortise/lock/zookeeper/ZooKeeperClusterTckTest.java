@@ -1,10 +1,10 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
 
 /** Locks in an ensemble of three, with clients at all of them, keep all rules of {@code docs/spec.md}. */
-class ZooKeeperClusterTckTest extends LockTck {
+class ZooKeeperClusterTckTest extends StoreTck {
     @Override
     protected Store store() {
         return ZooKeeperStore.three();

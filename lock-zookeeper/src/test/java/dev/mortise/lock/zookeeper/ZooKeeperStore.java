@@ -129,7 +129,7 @@ final class ZooKeeperStore implements Store {
         return connect(hosts(), callTimeout, OPTIONS);
     }
 
-    private String hosts() {
+    String hosts() {
         return hosts(networks);
     }
 

@@ -1,0 +1,31 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.OwnClientStore;
+import dev.mortise.lock.tck.testing.StoreTck;
+import io.etcd.jetcd.Client;
+import java.util.function.Consumer;
+
+/** The kit on {@link EtcdLocks#over}. */
+@Slow("a second run of the whole kit on this store")
+class EtcdOverJetcdTckTest extends StoreTck {
+    @Override
+    protected Store store() {
+        return new OwnClientStore<>(EtcdStore.three(), "jetcd", EtcdStore.CALL_TIMEOUT, EtcdOverJetcdTckTest::connect);
+    }
+
+    private static LockBackend connect(EtcdStore store, BackendContext context, Consumer<Runnable> onClose) {
+        String[] endpoints = store.addresses().stream()
+                .map(address -> "http://127.0.0.1:" + address.port())
+                .toArray(String[]::new);
+        Client client = Client.builder()
+                .endpoints(endpoints)
+                .loadBalancerPolicy("round_robin")
+                .build();
+        onClose.accept(client::close);
+        return EtcdLocks.over(client, Keys.PREFIX, context);
+    }
+}

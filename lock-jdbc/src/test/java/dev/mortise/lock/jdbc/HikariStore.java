@@ -1,0 +1,40 @@
+package dev.mortise.lock.jdbc;
+
+import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.OwnClientStore;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.function.Consumer;
+
+/** {@link JdbcLocks#table} over a HikariCP pool for each client. */
+final class HikariStore {
+    private HikariStore() {}
+
+    static Store of(TableStore database) {
+        return new OwnClientStore<>(database, "HikariCP", TestStore.CALL_TIMEOUT, HikariStore::connect);
+    }
+
+    private static LockBackend connect(TableStore store, BackendContext context, Consumer<Runnable> onClose) {
+        HikariDataSource pool = new HikariDataSource() {
+            @Override
+            public Connection getConnection() throws SQLException {
+                return store.withFaults(super.getConnection());
+            }
+        };
+        onClose.accept(pool::close);
+        String url = store.uri().orElseThrow();
+        pool.setJdbcUrl(url);
+        pool.setUsername(store.options().get("user"));
+        pool.setMinimumIdle(1);
+        pool.setInitializationFailTimeout(-1);
+        // JdbcLocks requires the pool's own limits to be below the call timeout. 250 ms is HikariCP's minimum.
+        long limit = Math.max(250, context.callTimeout().toMillis() / 2);
+        pool.setConnectionTimeout(limit);
+        pool.setValidationTimeout(limit);
+        String schema = store.options().getOrDefault("schema", url.substring(url.lastIndexOf('/') + 1));
+        return JdbcLocks.table(pool, schema, context);
+    }
+}

@@ -1,0 +1,100 @@
+package dev.mortise.lock.tck.testing;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.gson.JsonElement;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParser;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.regex.MatchResult;
+import java.util.regex.Pattern;
+
+/** The README's conformance table, which lists the only rules that each store may skip. */
+public final class ConformanceTable {
+    private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
+
+    /** One configuration of a store. */
+    public record Row(String store, String module, int passed, List<String> skipped) {
+        /** Such a run has no client processes, and is not part of plain {@code ./verify}. */
+        public boolean usesOwnClient() {
+            return store.contains(OwnClientStore.OVER);
+        }
+
+        /** Fails unless the report matches this row and includes generated tests. */
+        public void check(JsonObject report) {
+            assertThat(rules(report, "failed")).as("%s: broken rules", store).isEmpty();
+            assertThat(rules(report, "skipped"))
+                    .as("%s: skipped rules, against the table in README.md", store)
+                    .containsOnlyKeys(skipped);
+            assertThat(rules(report, "passed"))
+                    .as("%s: passed rules, against the table in README.md", store)
+                    .hasSize(passed);
+            JsonObject run = report.getAsJsonObject("run");
+            assertThat(run.get("generatedScenarios").getAsInt())
+                    .as("%s: generated scenarios", store)
+                    .isPositive();
+            if (!usesOwnClient()) {
+                assertThat(run.get("generatedSchedules").getAsInt())
+                        .as("%s: generated schedules", store)
+                        .isPositive();
+                assertThat(report.get("serverVersion").getAsString())
+                        .as("%s: the version that the backend reports", store)
+                        .containsPattern("^\\w+ \\d+\\.\\d+");
+            }
+        }
+    }
+
+    private ConformanceTable() {}
+
+    public static List<Row> rows() throws IOException {
+        return Files.readAllLines(Path.of("..", "README.md")).stream()
+                .dropWhile(line -> !line.startsWith("<!-- conformance"))
+                .takeWhile(line -> !line.startsWith("<!-- /conformance"))
+                .filter(line -> line.startsWith("|"))
+                .skip(2)
+                .map(line -> line.replace("`", "").split(" *\\| *", -1))
+                .map(cells -> new Row(
+                        cells[1],
+                        cells[2],
+                        Integer.parseInt(cells[3]),
+                        RULE.matcher(cells[4]).results().map(MatchResult::group).toList()))
+                .toList();
+    }
+
+    /** Checks a JSON report against its row and returns the row. Empty if the run judged selected rules only. */
+    public static Optional<Row> check(Path file) throws IOException {
+        JsonObject report = JsonParser.parseString(Files.readString(file)).getAsJsonObject();
+        if (!report.get("complete").getAsBoolean()) {
+            return Optional.empty();
+        }
+        String store = report.getAsJsonObject("store").get("store").getAsString();
+        Row row = rows().stream()
+                .filter(each -> each.store().equals(store))
+                .findAny()
+                .orElseThrow(() -> new AssertionError("add a row for '" + store + "' to the table in README.md"));
+        row.check(report);
+        return Optional.of(row);
+    }
+
+    /** The rules with this verdict, each with its reason if it has one. */
+    private static Map<String, String> rules(JsonObject report, String verdict) {
+        Map<String, String> rules = new LinkedHashMap<>();
+        for (JsonElement chapter : report.getAsJsonArray("chapters")) {
+            for (JsonElement each : chapter.getAsJsonObject().getAsJsonArray("rules")) {
+                JsonObject rule = each.getAsJsonObject();
+                if (rule.get("verdict").getAsString().equals(verdict)) {
+                    rules.put(
+                            rule.get("rule").getAsString(),
+                            rule.has("reason") ? rule.get("reason").getAsString() : "");
+                }
+            }
+        }
+        return rules;
+    }
+}
