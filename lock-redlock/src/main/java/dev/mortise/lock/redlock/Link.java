@@ -242,8 +242,11 @@ final class Link implements Wire {
                             });
                 }
                 // Only now, so that nobody passes the queue.
-                session = made;
-                return;
+                // A failed send may have ended it, and nothing would replace it then.
+                if (!made.ended.get()) {
+                    session = made;
+                    return;
+                }
             }
         }
         made.end(CLOSED);

@@ -1,0 +1,55 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class LinkTest {
+    private static CompletableFuture<List<Object>> call(Link link) {
+        return link.run(Script.RELEASE, true, List.of("meta", "lock"), List.of("call", "owner"));
+    }
+
+    /** The connection breaks after its handshake, while the calls that waited for it are being sent. */
+    @Test
+    void reconnectsWhenANewConnectionBreaksUnderQueuedCalls() throws Exception {
+        try (ServerSocket server = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+                Connector connector = new Connector()) {
+            server.setSoTimeout(60_000);
+            Link link = connector.link(
+                    "127.0.0.1", server.getLocalPort(), false, null, null, 0, TimeUnit.MINUTES.toNanos(1));
+            List<CompletableFuture<List<Object>>> queued =
+                    Stream.generate(() -> call(link)).limit(2_000).toList();
+            try (Socket first = server.accept()) {
+                String ping = "*1\r\n$4\r\nPING\r\n";
+                assertThat(first.getInputStream().readNBytes(ping.length()))
+                        .asString(StandardCharsets.US_ASCII)
+                        .isEqualTo(ping);
+                first.getOutputStream().write("+PONG\r\n".getBytes(StandardCharsets.US_ASCII));
+            }
+            await().until(() -> queued.stream().allMatch(CompletableFuture::isCompletedExceptionally));
+
+            server.setSoTimeout(20);
+            await("a second connection")
+                    .atMost(Duration.ofSeconds(20))
+                    .ignoreException(SocketTimeoutException.class)
+                    .until(() -> {
+                        CompletableFuture<?> unused = call(link);
+                        try (Socket second = server.accept()) {
+                            return second.isConnected();
+                        }
+                    });
+            link.close();
+        }
+    }
+}
