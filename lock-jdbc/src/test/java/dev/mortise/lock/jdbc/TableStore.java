@@ -120,8 +120,10 @@ final class TableStore implements Store, Faults {
 
     /** And is none that a new session begins with, whose answer nobody would miss. */
     private static boolean changesALock(String sql) {
-        return sql.contains("mortise_lock")
-                && Stream.of("INSERT", "UPDATE", "MERGE").anyMatch(sql::contains);
+        // MariaDB's named locks run statements that the session has prepared.
+        return sql.contains("EXECUTE mortise_")
+                || (sql.contains("mortise_lock")
+                        && Stream.of("INSERT", "UPDATE", "MERGE").anyMatch(sql::contains));
     }
 
     private boolean loses() {
