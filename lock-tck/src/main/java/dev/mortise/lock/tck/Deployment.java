@@ -60,9 +60,8 @@ final class Deployment {
             if (client instanceof ServerVersions servers) {
                 version = String.join(", ", new TreeSet<>(servers.serverVersions()));
             }
-        } catch (LockStoreException | LinkageError e) {
-            // The application's version of a driver may lack the query, which locking does not need.
-            add("cannot read the server version: " + e.getMessage());
+        } catch (LockStoreException e) {
+            add(String.valueOf(e.getMessage()));
         }
     }
 
