@@ -2,6 +2,8 @@ package dev.mortise.lock.bench;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.DefaultSignals;
+import dev.mortise.lock.Slow;
 import java.io.BufferedReader;
 import java.io.File;
 import java.io.InputStreamReader;
@@ -17,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The command, as people call it. */
+@Slow("the benchmark")
 final class MainTest {
     private Process start(Path folder, String... words) throws Exception {
         List<String> command = new ArrayList<>(List.of(
@@ -28,7 +31,7 @@ final class MainTest {
                 System.getProperty("java.class.path"),
                 Main.class.getName()));
         command.addAll(List.of(words));
-        return new ProcessBuilder(command).redirectErrorStream(true).start();
+        return DefaultSignals.start(new ProcessBuilder(command).redirectErrorStream(true));
     }
 
     /** It prints, writes the page, and leaves nothing else. */

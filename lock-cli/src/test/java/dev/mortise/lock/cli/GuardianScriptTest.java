@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.mortise.lock.DefaultSignals;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -125,7 +126,7 @@ class GuardianScriptTest {
         builder.environment().put("MORTISE_GUARDIAN", script);
         builder.environment().put("TMPDIR", temporary.toString());
         put(builder);
-        return builder.start();
+        return DefaultSignals.start(builder);
     }
 
     private void say(String line) throws IOException {

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.DefaultSignals;
 import dev.mortise.lock.StartedOften;
 import java.io.File;
 import java.io.IOException;
@@ -32,10 +33,9 @@ final class Mortise {
         int number = NUMBER.incrementAndGet();
         out = folder.resolve("out-" + number);
         err = folder.resolve("err-" + number);
-        process = builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")))
+        process = DefaultSignals.start(builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")))
                 .redirectOutput(out.toFile())
-                .redirectError(err.toFile())
-                .start();
+                .redirectError(err.toFile()));
     }
 
     private static Path nativeFolder() {
