@@ -22,12 +22,11 @@
     <module>bom</module>
     <module>lock-api</module>
     <module>lock-tck</module>
-    <!-- Two are built at a time, in this order where they can be: the longest first, one that mostly waits beside one that
-         computes, and the command line, which needs all stores, waits for none that was begun late. -->
+    <!-- ./verify builds two at a time, in this order: longest first, and lock-redis well before lock-redlock, which needs it. -->
     <module>lock-jdbc</module>
-    <module>lock-etcd</module>
     <module>lock-redis</module>
     <module>lock-zookeeper</module>
+    <module>lock-etcd</module>
     <module>lock-redlock</module>
     <module>examples/hazelcast</module>
     <module>lock-cli</module>
@@ -36,13 +35,12 @@
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- JVMs that a module's tests run in at a time. -->
-    <mortise.forks>1</mortise.forks>
-    <!-- The tag of tests that `./verify` does not run. -->
-    <mortise.left-out>thorough</mortise.left-out>
-    <!-- What each kit generates beside what is written down: authors have 120 and 12, and there are more than a dozen kits here. -->
+    <!-- Test JVMs per module. With two modules at a time that makes four; more starve timeouts on two cores. -->
+    <mortise.forks>2</mortise.forks>
+    <!-- Generated cases per run of the kit. The thorough profile has the kit's full counts. -->
     <mortise.tck.scenarios>40</mortise.tck.scenarios>
     <mortise.tck.schedules>3</mortise.tck.schedules>
+    <mortise.simulation.scale>1</mortise.simulation.scale>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- Every jar entry gets this time, so that the same sources give the same bytes. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
@@ -424,7 +422,6 @@
             <useModulePath>false</useModulePath>
             <trimStackTrace>false</trimStackTrace>
             <forkCount>${mortise.forks}</forkCount>
-            <excludedGroups>${mortise.left-out}</excludedGroups>
             <!-- Kits and whatever else takes long have names late in the alphabet; begun last, they would end alone. -->
             <runOrder>reversealphabetical</runOrder>
             <!-- They live for a few minutes, and wait: without C2 all of lock-api's tests take half the time of the cores. -->
@@ -434,6 +431,7 @@
             <systemPropertyVariables>
               <mortise.tck.scenarios>${mortise.tck.scenarios}</mortise.tck.scenarios>
               <mortise.tck.schedules>${mortise.tck.schedules}</mortise.tck.schedules>
+              <mortise.simulation.scale>${mortise.simulation.scale}</mortise.simulation.scale>
             </systemPropertyVariables>
             <includes>
               <include>**/*Test.java</include>
@@ -651,10 +649,12 @@
       </activation>
       <properties>
         <skipTests>true</skipTests>
+        <mortise.forks>4</mortise.forks>
+        <mortise.simulation.scale>4</mortise.simulation.scale>
       </properties>
     </profile>
     <profile>
-      <!-- All tests (see ./verify -h); loops that ask for this property go on for longer. -->
+      <!-- Full scenario counts. Tests that read this property also run more rounds. -->
       <id>thorough</id>
       <activation>
         <property>
@@ -662,7 +662,9 @@
         </property>
       </activation>
       <properties>
-        <mortise.left-out/>
+        <mortise.tck.scenarios>120</mortise.tck.scenarios>
+        <mortise.tck.schedules>12</mortise.tck.schedules>
+        <mortise.simulation.scale>8</mortise.simulation.scale>
       </properties>
     </profile>
     <profile>

@@ -14,13 +14,6 @@
   <name>Mortise: locks in etcd</name>
   <description>Locks in an etcd cluster, with fencing tokens: consensus.</description>
 
-  <properties>
-    <!-- Generated ones: leases here are whole seconds. -->
-    <mortise.tck.scenarios>20</mortise.tck.scenarios>
-    <!-- One JVM: the kit's three members beside another module's servers are enough for two cores. -->
-    <mortise.forks>1</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

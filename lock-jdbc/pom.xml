@@ -14,11 +14,6 @@
   <name>Mortise: locks in a database</name>
   <description>Locks in a relational database: one table, one row a name.</description>
 
-  <properties>
-    <!-- Many tests, most of which wait. -->
-    <mortise.forks>2</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

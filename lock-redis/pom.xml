@@ -14,11 +14,6 @@
   <name>Mortise: locks in Redis</name>
   <description>Locks in one Redis server, with fencing tokens: best effort.</description>
 
-  <properties>
-    <!-- Most tests wait, for leases to end and for servers to come back. -->
-    <mortise.forks>2</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -14,11 +14,6 @@
   <name>Mortise: Redlock</name>
   <description>Locks in a majority of independent Redis servers, with fencing tokens.</description>
 
-  <properties>
-    <!-- Most tests wait, for leases to end and for servers to come back. -->
-    <mortise.forks>3</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -32,7 +32,7 @@ class ScheduleTest extends VirtualTimeProperty {
     private int adoptions;
     private int turns;
 
-    @Property(tries = 3_000, seed = "1")
+    @Property(tries = 1_000, seed = "1")
     void noScheduleBreaksARule(@ForAll("seeds") long seed) {
         Schedule schedule = new Schedule(seed);
         try {

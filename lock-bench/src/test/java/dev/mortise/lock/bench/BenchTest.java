@@ -3,6 +3,7 @@ package dev.mortise.lock.bench;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import dev.mortise.lock.Slow;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Duration;
@@ -18,11 +19,10 @@ import org.w3c.dom.NodeList;
 
 /**
  * Every scenario on real servers, too short to say anything about speed: what is counted, and what is told of it. On Redis
- * nearly every peer is alone once, and where many take part a floor and ours stand for the others; on the other stores it is
- * those two that are alone, unless {@code ./verify --thorough} asks for all.
+ * nearly every peer is alone once, and where many take part a floor and ours stand for the others.
  */
+@Slow("the benchmark")
 final class BenchTest {
-    private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
 
     private static Bench.Plan plan(Tier tier, Set<Scenario> scenarios, Set<Peer> peers) {
         Duration round = Duration.ofMillis(300);
@@ -122,7 +122,7 @@ final class BenchTest {
 
     private static Set<Peer> peers(Tier tier, Peer... without) {
         Set<Peer> peers = EnumSet.allOf(Peer.class);
-        peers.removeIf(peer -> peer.tier() != tier || (peer.kind == Peer.Kind.PEER && !THOROUGH && tier != Tier.REDIS));
+        peers.removeIf(peer -> peer.tier() != tier);
         peers.removeAll(Arrays.asList(without));
         return peers;
     }
@@ -139,9 +139,7 @@ final class BenchTest {
     }
 
     private static void many(Tier tier, Set<Scenario> scenarios, Peer ours) throws Exception {
-        if (THOROUGH) {
-            run(plan(tier, scenarios, EnumSet.of(ours)));
-        }
+        run(plan(tier, scenarios, EnumSet.of(ours)));
     }
 
     /** What one acquire and release ask of the server is exact, where one thread does nothing else. */

@@ -84,7 +84,8 @@ final class Commands {
                         .arity("0..1")
                         .type(String.class)
                         .paramLabel("URI")
-                        .description("The store. Default MORTISE_STORE.")
+                        .description(
+                                "The store. Default MORTISE_STORE. For your own backend, list its jars in CLASSPATH.")
                         .build())
                 .addOption(option())
                 .addOption(value("DIR", "Where report.html and report.json go. Default mortise-tck.", "--report"))

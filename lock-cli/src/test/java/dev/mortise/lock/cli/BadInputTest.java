@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.mortise.lock.Slow;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each mistake gets one line that says what to do, its exit code, and shows no secret; the command does not run. */
+@Slow("argument handling; starts a JVM per input")
 class BadInputTest {
     /** All printable characters of ASCII, in no order that a message could have by chance. */
     private static final String SECRET =

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.EtcdCluster;
 import dev.mortise.lock.etcd.EtcdServer;
 import java.nio.file.Files;
@@ -10,6 +11,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on three members of etcd. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class EtcdOutliveTest extends Outliving {
     private final EtcdCluster cluster = new EtcdCluster(3);
 

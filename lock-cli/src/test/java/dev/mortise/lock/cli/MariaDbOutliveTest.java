@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import java.nio.file.Files;
 import java.util.List;
@@ -9,6 +10,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on MariaDB, by its default strategy: the advisory lock. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class MariaDbOutliveTest extends Outliving {
     private final MariaDbServer server = new MariaDbServer();
 

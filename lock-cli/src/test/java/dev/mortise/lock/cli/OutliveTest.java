@@ -51,18 +51,6 @@ class OutliveTest extends Outliving {
         }
     }
 
-    @Test
-    @Override
-    void killed() throws Exception {
-        super.killed();
-    }
-
-    @Test
-    @Override
-    void stopped() throws Exception {
-        super.stopped();
-    }
-
     /** The whole machine seems to stand still for mortise and guardian; their watch alone goes on. */
     @Test
     void stoppedWithItsGuardian() throws Exception {

@@ -13,7 +13,6 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -145,9 +144,7 @@ abstract class Outliving {
         return next;
     }
 
-    /** What befalls mortise alone looks much the same on every store: usually it is tried on one. */
     @Test
-    @Tag("thorough")
     void killed() throws Exception {
         Mortise holder = start(holder());
         Mortise next = waiting();
@@ -158,7 +155,6 @@ abstract class Outliving {
 
     /** Stopped, and continued when the lock is somebody else's: it says that the lock was lost. */
     @Test
-    @Tag("thorough")
     void stopped() throws Exception {
         Mortise holder = start(holder());
         Mortise next = waiting();

@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.nio.file.Files;
 import java.util.List;
@@ -10,6 +11,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on PostgreSQL, by its default strategy: the advisory lock. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class PostgresOutliveTest extends Outliving {
     private final PostgresServer server = new PostgresServer();
 

@@ -2,12 +2,14 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on one Redis. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class RedisOutliveTest extends Outliving {
     private final RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always");
 

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Files;
 import java.util.List;
@@ -12,6 +13,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on a majority of five servers. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class RedlockOutliveTest extends Outliving {
     private final List<RedisServer> servers =
             Stream.generate(RedisServer::new).limit(5).collect(Collectors.toList());

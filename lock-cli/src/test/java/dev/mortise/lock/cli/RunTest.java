@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Slow;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -48,6 +49,7 @@ class RunTest {
 
     /** The command knows its lock, its token and its store; the next token is larger. */
     @Test
+    @Slow("argument and exit code handling; starts a JVM per input")
     void whatTheCommandGets() throws Exception {
         String[] run = {"run", "demo", "--", "sh", "-c", "echo $MORTISE_TOKEN $MORTISE_LOCK $MORTISE_STORE"};
         Mortise first = mortise(run);
@@ -69,6 +71,7 @@ class RunTest {
     /** Arguments and names arrive byte by byte, in the locale of a cron job, too. */
     @ParameterizedTest
     @CsvSource({"C", "C.UTF-8"})
+    @Slow("argument and exit code handling; starts a JVM per input")
     void bytes(String locale) throws Exception {
         // Not through Java, which can not say all of them.
         List<String> words = new ArrayList<>(List.of(
@@ -95,6 +98,7 @@ class RunTest {
     /** The exit code is the command's own. */
     @ParameterizedTest
     @CsvSource({"exit 0, 0", "exit 3, 3", "exit 255, 255", "kill -s KILL $$, 137", "kill -s USR1 $$, 138"})
+    @Slow("argument and exit code handling; starts a JVM per input")
     void exitCodes(String script, int code) throws Exception {
         Mortise run = mortise("run", "x", "--", "sh", "-c", script);
         assertThat(run.exit()).isEqualTo(code);

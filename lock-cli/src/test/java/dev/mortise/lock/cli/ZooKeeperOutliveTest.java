@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
 import java.nio.file.Files;
 import java.util.List;
@@ -9,6 +10,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on one ZooKeeper. */
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
 class ZooKeeperOutliveTest extends Outliving {
     private final ZooKeeperServer server =
             new ZooKeeperServer("tickTime=200", "minSessionTimeout=400", "maxSessionTimeout=60000");

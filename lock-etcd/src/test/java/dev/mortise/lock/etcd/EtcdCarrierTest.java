@@ -9,6 +9,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -504,6 +505,7 @@ class EtcdCarrierTest {
      * last all meet. Nobody has it twice, and nobody is forgotten.
      */
     @Test
+    @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST")
     void aCrowdOnOneNameWhileConnectionsBreak() throws Exception {
         Duration lease = Duration.ofSeconds(2);
         List<Ways> all = new ArrayList<>();

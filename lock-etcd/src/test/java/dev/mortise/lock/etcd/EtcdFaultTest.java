@@ -9,6 +9,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -281,6 +282,7 @@ class EtcdFaultTest {
 
     /** It is told of its loss before another one can have the lock; the others do not even notice. */
     @Test
+    @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutOffFromAll() throws Exception {
         load();
         Ways own = new Ways(cluster.members());
@@ -313,6 +315,7 @@ class EtcdFaultTest {
 
     /** A majority is gone: no answer, in time; and what was held by its token is held afterwards. */
     @Test
+    @Slow("rules 6.2 and 6.4 under SERVER_KILLED")
     void aMajorityIsGoneAndComesBack() throws Exception {
         LockBackend client = clients.get(0);
         Hold hold = holds.sure(client, "fault/majority", Duration.ofSeconds(30));

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -34,6 +35,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Who may lock: passwords, and the fewest rights with which everything works. */
+@Slow("login and permission configuration")
 class EtcdRightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);

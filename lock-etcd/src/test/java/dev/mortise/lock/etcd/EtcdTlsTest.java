@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
+@Slow("TLS configuration")
 class EtcdTlsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(4);
     private static final Duration LEASE = Duration.ofSeconds(30);

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.Seeds;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Fault;
@@ -9,13 +10,12 @@ import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
 import java.time.Duration;
 import java.util.Optional;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}.
  */
-@Tag("thorough")
+@Slow("tests the kit, not the store")
 class SeededBugTest {
     /**
      * A lease goes back to the pool although an acquire that puts a key on it may still be on its way. When that arrives, the

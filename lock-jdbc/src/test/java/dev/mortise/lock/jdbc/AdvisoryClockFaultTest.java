@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.TcpProxy;
@@ -129,6 +130,7 @@ class AdvisoryClockFaultTest {
 
     /** Steps both ways all the time: calls end in time, tokens are unique and grow; and all goes on when it is over. */
     @Test
+    @Slow("rules 6.3 and 6.5 under CLOCK_FORWARD and CLOCK_BACK")
     void underLoad() throws Exception {
         List<LockBackend> clients = List.of(scene.client("one"), scene.client("two"));
         assertThat(clients.get(0).guarantees().exclusionSurvives()).doesNotContain(StoreEvent.STORE_CLOCK_STEP);

@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -201,6 +202,7 @@ abstract class AdvisoryFaults {
 
     /** Clients that take, renew and release all the time, through one fault after the other. */
     @Test
+    @Slow("rules 6.2 to 6.5 under the network faults and SERVER_KILLED")
     void underLoad() throws Exception {
         TcpProxy way = scene.way();
         List<LockBackend> clients =
@@ -231,6 +233,7 @@ abstract class AdvisoryFaults {
      * ends their sessions by its own clock; whoever asks then gets in, also if nobody has asked before.
      */
     @Test
+    @Slow("rule 3.1 with paused and killed client processes; rule 6.4 under NETWORK_GONE")
     void theHolderIsGone() throws Exception {
         TcpProxy cutOff = scene.way();
         Map<String, Child> children = new HashMap<>();
@@ -381,6 +384,7 @@ abstract class AdvisoryFaults {
 
     /** One that is cut off while it waits in the server's queue is given the lock there, and is passed over in time. */
     @Test
+    @Slow("liveness; rule 6.4 under NETWORK_GONE")
     void aWaiterIsCutOff() throws Exception {
         LockBackend holder = scene.client("holder");
         TcpProxy way = scene.way();

@@ -13,6 +13,7 @@ import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -266,6 +267,7 @@ class H2ProviderTest {
 
     /** A server that says nothing any more hangs no call, and what it did late is undone. */
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED")
     void silentServer() throws IOException {
         int port = Integer.parseInt(store.url.replaceAll(".*:(\\d+)/.*", "$1"));
         try (TcpProxy way = new TcpProxy(port)) {

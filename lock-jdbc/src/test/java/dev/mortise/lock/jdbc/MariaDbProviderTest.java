@@ -13,6 +13,7 @@ import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -391,6 +392,7 @@ class MariaDbProviderTest {
     /** A user who must come with TLS and a certificate of the authority's: with them he works, else he is told. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
+    @Slow("TLS configuration")
     void tls(String strategy) throws Exception {
         try (MariaDbStore own = new MariaDbStore(server, strategy)) {
             own.client();

@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -517,6 +518,7 @@ class PostgresAdvisoryTest {
 
     /** Idle sessions are closed by us after half a lease, and not left for the server to end. */
     @Test
+    @Slow("connection housekeeping")
     void idleSessionsAreClosed() {
         String role = store.role(true);
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);

@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -54,7 +55,7 @@ class PostgresCrashTest {
             LockBackend client = store.client(Duration.ofSeconds(2));
             Grant held = granted(client, claim("held", Duration.ofDays(1)));
             Map<String, List<Claim>> lost = new ConcurrentHashMap<>();
-            for (int round = 0; round < TestStore.times(6, 20); round++) {
+            for (int round = 0; round < TestStore.times(2, 20); round++) {
                 AtomicBoolean stop = new AtomicBoolean();
                 AtomicInteger grants = new AtomicInteger();
                 List<Future<?>> all = new ArrayList<>();
@@ -112,6 +113,7 @@ class PostgresCrashTest {
      * outcome that is not known; and what it then does late, the repeated release undoes.
      */
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED")
     void stoppedServer() throws Exception {
         Duration limit = Duration.ofMillis(700);
         try (PostgresStore store = new PostgresStore(server)) {

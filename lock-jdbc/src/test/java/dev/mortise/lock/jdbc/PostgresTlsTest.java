@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -30,6 +31,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A server that demands TLS, certificates and passwords: who gets in, and one clear message for each way not to. */
+@Slow("TLS configuration")
 class PostgresTlsTest {
     @TempDir
     static Path folder;

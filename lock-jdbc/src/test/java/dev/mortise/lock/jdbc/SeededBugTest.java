@@ -3,12 +3,12 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Seeds;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.tck.LockTck;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
-@Tag("thorough")
+@Slow("tests the kit, not the store")
 class SeededBugTest {
     private static final String OWNER = "l.owner = q.owner AND";
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
@@ -249,6 +250,7 @@ class AttackTest {
 
     /** Flushed and restarted without its data again and again: holders overlap, tokens grow all the same. */
     @Test
+    @Slow("rule 6.3 under DATA_LOST")
     void tokensGrowWhateverIsLost() throws Exception {
         long seed = Long.getLong("mortise.attack.seed", System.nanoTime());
         try (RedisServer server = new RedisServer()) {

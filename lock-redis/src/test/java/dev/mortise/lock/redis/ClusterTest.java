@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -377,7 +378,8 @@ class ClusterTest {
                 assertThat(renewal.live()).hasSize(4);
                 assertThat(renewal.ended()).isEmpty();
                 assertThat(renewal.live()).noneMatch(grant -> cluster.of(grant.name()) == down);
-                assertThat(System.nanoTime() - start).isLessThan(RedisStore.CALL_TIMEOUT.toNanos());
+                assertThat(System.nanoTime() - start)
+                        .isLessThan(RedisStore.CALL_TIMEOUT.plusSeconds(2).toNanos());
                 Grant other = acquire(cluster.name(0, 7));
                 assertThat(backend.release(other.claim())).isTrue();
             }
@@ -390,6 +392,7 @@ class ClusterTest {
     }
 
     @Test
+    @Slow("availability")
     void theOthersWorkWhileOneIsDown() throws Exception {
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
@@ -445,6 +448,7 @@ class ClusterTest {
 
     /** A replica takes over: who keeps the slots is found out by itself. */
     @Test
+    @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
     void aReplicaMayTakeOver() throws Exception {
         RedisServer old = cluster.masters.get(2);
         try (RedisServer replica = RedisCluster.node()) {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -104,6 +105,7 @@ class FaultsTest {
     }
 
     @Test
+    @Slow("rule 6.5 under NETWORK_GONE")
     void aBlackHoleEndsEveryCall() throws InterruptedException {
         Grant grant = acquire(far, "a");
         store.network.requests(TcpProxy.Mode.DROP);
@@ -116,6 +118,7 @@ class FaultsTest {
     }
 
     @Test
+    @Slow("rule 6.5 under REPLIES_LOST")
     void lostAnswersEndEveryCall() throws InterruptedException {
         Grant grant = acquire(far, "a");
         store.network.replies(TcpProxy.Mode.DROP);
@@ -126,6 +129,7 @@ class FaultsTest {
     }
 
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED")
     void aStoppedServerEndsEveryCall() throws InterruptedException {
         Grant grant = acquire(far, "a");
         store.server.signal("STOP");
@@ -430,6 +434,7 @@ class FaultsTest {
     }
 
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED")
     void aPausedServerEndsEveryCall() throws InterruptedException {
         Grant grant = acquire(far, "a");
         store.server.ask("CLIENT", "PAUSE", "60000", "WRITE");

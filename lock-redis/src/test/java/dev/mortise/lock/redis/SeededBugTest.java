@@ -3,6 +3,7 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Seeds;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.LockTck;
@@ -16,6 +17,7 @@ import redis.clients.jedis.args.Rawable;
 import redis.clients.jedis.providers.ConnectionProvider;
 
 /** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
+@Slow("tests the kit, not the store")
 class SeededBugTest {
     private static final String OWNER = "owner == ARGV[1]";
 

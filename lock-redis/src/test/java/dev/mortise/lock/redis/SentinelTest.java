@@ -8,6 +8,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -77,6 +78,7 @@ class SentinelTest {
 
     /** From the first lock to the one after the master was killed, in one life of three sentinels. */
     @Test
+    @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
     void theMasterMayBecomeAnother() throws Exception {
         try (RedisSentinels all = new RedisSentinels(3, null, null)) {
             try (LockBackend backend = all.connect()) {
@@ -316,6 +318,7 @@ class SentinelTest {
 
     /** Servers and sentinels with a password each. */
     @Test
+    @Slow("login configuration")
     void passwordsAreForServersAndForSentinels() throws Exception {
         try (RedisSentinels all = new RedisSentinels(1, "for-servers", "for-sentinels")) {
             String uri = all.uri().orElseThrow();

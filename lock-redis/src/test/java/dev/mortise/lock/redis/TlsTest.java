@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
+@Slow("TLS configuration")
 class TlsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(4);
     private static final String PASSWORD = "pass w\u00f6rd:@/?#%&=";

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -279,6 +280,7 @@ class WaitingTest {
 
     /** A holder that renews is asked for once a lease, no more. */
     @Test
+    @Slow("request counts over several leases")
     void atMostOnePollForEachRestOfALease() throws Exception {
         Grant held = hold("a", Duration.ofSeconds(1));
         Future<Attempt> wait = wait("a", LONG);
@@ -355,6 +357,7 @@ class WaitingTest {
 
     /** A black hole between the subscriber and the server is noticed, although nothing is ever sent to it. */
     @Test
+    @Slow("wake-up latency")
     void aSilentConnectionIsNoticed() throws Exception {
         Grant held = hold("a", Duration.ofMinutes(5));
         Future<Attempt> wait = wait("a", Duration.ofMinutes(5));
@@ -529,6 +532,7 @@ class WaitingTest {
 
     /** Whose lease is shorter than that of the one before, and dies, does not let the others wait for the longer one. */
     @Test
+    @Slow("wake-up latency")
     void aShorterLeaseIsToldToTheOthers() throws Exception {
         for (boolean adopted : List.of(false, true)) {
             String name = "b-" + adopted;

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Terms;
@@ -102,6 +103,7 @@ class ClockTest {
      * would live longer by such a step is cut to a longest lease, so that it is granted again soon.
      */
     @Test
+    @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK")
     void clocksOfServersStep() throws Exception {
         Optional<ClockShim> shim = ClockShim.compiled();
         List<ClockShim.Clock> clocks = new ArrayList<>();

@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -122,6 +123,7 @@ class CostTest {
     }
 
     @Test
+    @Slow("request counts under load")
     void oneCallToRenewAThousand() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
         List<Grant> grants = new ArrayList<>();
@@ -218,6 +220,7 @@ class CostTest {
 
     /** An idle client of one lease: one call a server at a third of the lease, and nothing else. */
     @Test
+    @Slow("request counts over several leases")
     void idleCostsNothing() throws Exception {
         try (LockClient client = LockClient.connect(five.direct(), Map.of("lease", "9s"))) {
             Lease lease = client.lock("idle").acquire();

@@ -2,11 +2,11 @@ package dev.mortise.lock.redlock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redlock.SimulatedScenario.Faults;
 import dev.mortise.lock.redlock.Simulation.Property;
 import java.util.EnumSet;
 import java.util.Set;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -38,7 +38,7 @@ class MutantTest {
     /** Generated scenarios find each mutant too. Prints a line for the corpus. */
     @ParameterizedTest
     @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "NONE")
-    @Tag("thorough")
+    @Slow("tests the generator; areCaught covers every mutant")
     void areFoundAnew(Mutant mutant) {
         for (long seed = 1; seed <= SEEDS; seed++) {
             for (Faults faults : Faults.values()) {

@@ -11,6 +11,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Providers;
@@ -266,6 +267,7 @@ class OpeningTest {
 
     /** TLS, with servers that take nothing else from this user's point of view, and a certificate that is not trusted. */
     @Test
+    @Slow("TLS configuration")
     void tls(@TempDir Path folder) throws Exception {
         Path certificate = folder.resolve("cert.pem");
         Path key = folder.resolve("key.pem");

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.Seeds;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Vote;
@@ -10,11 +11,10 @@ import java.lang.reflect.Proxy;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
-@Tag("thorough")
+@Slow("tests the kit, not the store")
 class SeededBugTest {
     /** A server that has accepted an attempt's earlier token is taken to have accepted the next one, too. */
     @Test

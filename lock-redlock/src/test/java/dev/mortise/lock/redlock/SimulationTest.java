@@ -45,7 +45,7 @@ class SimulationTest extends VirtualTimeProperty {
         }
     }
 
-    @net.jqwik.api.Property(tries = 40_000, seed = "1", shrinking = ShrinkingMode.OFF)
+    @net.jqwik.api.Property(tries = 10_000, seed = "1", shrinking = ShrinkingMode.OFF)
     void holdsInManyScenarios(@ForAll Faults faults, @ForAll boolean fiveServers, @ForAll("seeds") long seed) {
         SimulatedScenario scenario = SimulatedScenario.of(seed, faults, fiveServers ? 5 : 3, SimulatedCorpus.NEAR);
         Simulation simulation = Simulation.run(scenario, Mutant.NONE);

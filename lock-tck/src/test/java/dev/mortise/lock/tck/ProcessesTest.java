@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Consistency;
@@ -148,6 +149,7 @@ class ProcessesTest {
 
     /** What is right breaks no rule, in scenarios that reach all that processes can show. */
     @Test
+    @Slow("tests the kit, not a store")
     void rightStoreIsRight() throws Exception {
         Set<Rule> missing = EnumSet.of(
                 Rule.R1_1, Rule.R1_2, Rule.R3_1, Rule.R4_3, Rule.R5_2, Rule.R5_6, Rule.R6_2, Rule.R6_3, Rule.R6_4,
@@ -224,6 +226,7 @@ class ProcessesTest {
     /** Each that is wrong is found by the rule that it names, within what a run of the kit plays. */
     @ParameterizedTest
     @EnumSource
+    @Slow("tests the kit, not a store")
     void wrongOneIsFound(FileStore.Wrong wrong) throws Exception {
         try (FileStore store = new FileStore(wrong);
                 Schedules schedules = schedules(store)) {

@@ -1,8 +1,10 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.Slow;
 import java.time.Duration;
 
 /** A backend that waits in the store, with a queue and a lag, keeps all rules. */
+@Slow("tests the kit on a model store; the real stores run the same rules")
 class QueueTest extends LockTck {
     @Override
     protected Store store() {

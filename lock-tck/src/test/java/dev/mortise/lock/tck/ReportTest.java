@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.Event.Outcome;
@@ -106,6 +107,7 @@ class ReportTest {
 
     /** Whoever opens the page sees all of it, whatever is in it and wherever. */
     @Test
+    @Slow("page layout")
     void pageIsReadInABrowser() throws Exception {
         Path target = Files.createDirectories(Path.of("target", "report-test"));
         try (Kit broken = run(Wrong.NO_CHECK);

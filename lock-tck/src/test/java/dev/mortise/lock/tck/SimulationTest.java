@@ -158,7 +158,7 @@ class SimulationTest extends VirtualTimeProperty {
     }
 
     /** Clients with the engine keep all rules, in every scenario. */
-    @Property(tries = 2_500, seed = "1")
+    @Property(tries = 1_000, seed = "1")
     void noScenarioBreaksARule(@ForAll("clientSteps") List<Step> steps, @ForAll("oneInFive") boolean crowded) {
         Scenario alone = new Scenario("generated", steps);
         Scenario scenario = crowded ? crowd(alone) : alone;

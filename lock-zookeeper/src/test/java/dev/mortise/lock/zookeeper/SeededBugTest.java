@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.Seeds;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Fault;
@@ -15,13 +16,12 @@ import org.apache.zookeeper.AsyncCallback;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}.
  */
-@Tag("thorough")
+@Slow("tests the kit, not the store")
 class SeededBugTest {
     /**
      * Signs of life that are reads, which prove nothing: a server that is cut off answers them for as long as it takes it to

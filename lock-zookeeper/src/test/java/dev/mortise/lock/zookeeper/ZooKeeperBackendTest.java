@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -158,6 +159,7 @@ class ZooKeeperBackendTest {
 
     /** A thousand leases: one session and its threads, and one write at each renewal. */
     @Test
+    @Slow("request counts under load")
     void aThousandLeasesCostOneWriteATick() throws Exception {
         ZooKeeperBackend backend = open(quiet);
         List<Grant> grants = new ArrayList<>();
@@ -553,6 +555,7 @@ class ZooKeeperBackendTest {
 
     /** Calls end in time, whatever the server does; and what was asked of it meanwhile is undone when it goes on. */
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED")
     void callsEndInTimeWhenTheServerIsFrozen() throws Exception {
         Duration callTimeout = Duration.ofMillis(500);
         ZooKeeperServer server = quiet.server;

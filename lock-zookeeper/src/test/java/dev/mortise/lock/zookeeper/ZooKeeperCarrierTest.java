@@ -10,6 +10,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Loss;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.TcpProxy;
@@ -268,6 +269,7 @@ class ZooKeeperCarrierTest {
 
     /** The whole request arrives when its caller has given up, and so does its undo: nothing stays. */
     @Test
+    @Slow("rule 7.10 under REQUESTS_LATE")
     void anAcquireArrivesAfterItsCallerHasGoneAway() throws Exception {
         a.release(a.sure("warm", LEASE));
         way().requests(TcpProxy.Mode.HOLD);
@@ -292,6 +294,7 @@ class ZooKeeperCarrierTest {
 
     /** Stopped, a black hole, and hung: in each the call ends in time, says so, and leaves nothing for later. */
     @Test
+    @Slow("rule 6.5 under SERVER_STOPPED and NETWORK_GONE")
     void aServerThatDoesNotAnswerEndsTheWaitInTime() throws Exception {
         a.release(a.sure("warm", LEASE));
         for (String how : List.of("refused", "black hole", "frozen")) {
@@ -322,6 +325,7 @@ class ZooKeeperCarrierTest {
 
     /** Connections break all the time: all go on, nobody is forgotten, and nothing is left. */
     @Test
+    @Slow("rules 6.2, 6.4 and 7.12 under CONNECTIONS_BROKEN")
     void connectionsBreakAgainAndAgain() throws Exception {
         a.work(List.of("x", "y"), SHORT);
         b.work(List.of("x", "y"), SHORT);

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.zookeeper.Taker.Answer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -128,6 +129,7 @@ class ZooKeeperFaultTest {
      * election is renewed all the time, and never lost.
      */
     @Test
+    @Slow("rules 6.2 to 6.4 under LEADER_KILLED and MINORITY_KILLED")
     void serversAreRestartedInTurn() throws Exception {
         load(3);
         Taker patient = idle();
@@ -154,12 +156,14 @@ class ZooKeeperFaultTest {
     }
 
     @Test
+    @Slow("rule 6.2 under MINORITY_CUT_OFF")
     void aFollowerIsCutFromItsPeers() throws Exception {
         int leader = three.leader();
         cutFromPeers((leader + 1) % 3);
     }
 
     @Test
+    @Slow("rule 6.2 under LEADER_CUT_OFF")
     void theLeaderIsCutFromItsPeers() throws Exception {
         cutFromPeers(three.leader());
     }
@@ -207,6 +211,7 @@ class ZooKeeperFaultTest {
 
     /** From the leader, and then from a majority: another server will do, and nobody notices. */
     @Test
+    @Slow("availability; rule 6.2 under NETWORK_GONE")
     void aClientIsCutFromSomeServers() throws Exception {
         load(3);
         int leader = three.leader();
@@ -221,6 +226,7 @@ class ZooKeeperFaultTest {
 
     /** It holds nothing any more when the next one does, whatever it is told; and it is told that it lost it. */
     @Test
+    @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutFromAll() throws Exception {
         load(2);
         Taker cutOff = idle();

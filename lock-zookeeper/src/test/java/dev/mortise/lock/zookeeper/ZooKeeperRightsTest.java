@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -40,6 +41,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Who may lock: passwords, and the fewest rights with which everything works. */
+@Slow("login and permission configuration")
 class ZooKeeperRightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);

@@ -7,6 +7,8 @@ import dev.mortise.lock.Certificates;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -29,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
+@Slow("TLS configuration")
 class ZooKeeperTlsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration LEASE = Duration.ofSeconds(10);
@@ -137,6 +140,10 @@ class ZooKeeperTlsTest {
                     open(host + ":" + port + "/own", "tls", "true", "trust", ca(), "user", "u", "password", PASSWORD)) {
                 locks(backend);
                 assertThat(backend.toString()).doesNotContain(PASSWORD);
+                assertThat(((ServerVersions) backend).serverVersions())
+                        .singleElement()
+                        .asString()
+                        .startsWith("ZooKeeper 3.");
             }
         }
     }
