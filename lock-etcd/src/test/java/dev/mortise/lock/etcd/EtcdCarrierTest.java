@@ -32,6 +32,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
@@ -447,21 +448,23 @@ class EtcdCarrierTest {
     @Test
     void theAnswerToAReleaseThatEntersTheNextOneIsLost() throws Exception {
         int unanswered = 0;
-        int tooLate = 0;
-        while (unanswered < 5) {
+        for (int round = 0; unanswered < 5; round++) {
+            assertThat(round).as("rounds to lose five responses").isLessThan(100);
             Hold hold = holds.sure(far, name, LEASE);
             Claim next = Holds.claim(name, LEASE);
             AtomicReference<Attempt> passed = new AtomicReference<>();
             BooleanSupplier lost = way().loseReplyTo(request -> request.contains(next.owner()));
             hold.until = Math.min(hold.until, System.nanoTime());
-            Throwable thrown = thrownInTime(() -> far.release(hold.claim, next, passed::set));
+            AtomicBoolean released = new AtomicBoolean();
+            Throwable thrown = thrownInTime(() -> released.set(far.release(hold.claim, next, passed::set)));
             assertThat(passed.get()).isNull();
             if (thrown instanceof LockStoreException e && e.mayHaveTakenEffect()) {
                 unanswered++;
             } else if (lost.getAsBoolean()) {
-                // Only where the server stood still until the next one's lease had been ended: the release is then a
-                // plain one.
-                assertThat(++tooLate).as("answers lost, and nobody told").isLessThan(2);
+                // The revocation of the next claim's lease overtook the transaction, and a plain release followed.
+                assertThat(thrown).isNull();
+                assertThat(released).isTrue();
+                assertThat(keys()).isZero();
             }
             // Else there was no lease for the next one in time, as on a busy machine: a plain release, too.
             releaseSoon(far, hold.claim);
