@@ -77,6 +77,14 @@ final class Checker {
             return granted && claimStart < claimEnd;
         }
 
+        /** A repeated acquire got no response: the owner may have a new claim, even if its earlier one had ended. */
+        void mayHaveRestarted(long until) {
+            over = Long.MAX_VALUE;
+            end = End.UNKNOWN;
+            unanswered = true;
+            possibleEnd = Math.max(possibleEnd, until);
+        }
+
         void endsBy(End how, long claim, long possible) {
             claimEnd = Math.min(claimEnd, claim);
             possibleEnd = Math.min(possibleEnd, possible);
@@ -323,12 +331,16 @@ final class Checker {
             acquired(e); // The attempt had ended, and what it asked for again is another claim.
             return;
         }
-        if (life != null && life.unanswered && (!life.granted || life.end == End.UNKNOWN)) {
+        // A second token is recorded as an attempt of its own, and ends this one.
+        boolean replaced = life != null && life.granted && e.outcome() == Outcome.DONE && e.token() != life.token;
+        if (life != null && !replaced && life.unanswered && (!life.granted || life.end == End.UNKNOWN)) {
             tried(Rule.R1_5);
             if (e.outcome() == Outcome.DONE) {
                 long possible = life.possibleEnd;
                 grant(life, e);
                 life.possibleEnd = Math.max(possible, life.possibleEnd);
+            } else if (e.outcome() == Outcome.UNKNOWN) {
+                life.mayHaveRestarted(freed(e));
             }
             return;
         }
@@ -351,13 +363,9 @@ final class Checker {
                 find(Rule.R1_5, life + " asked again while live, and was refused");
             }
             life.endsBy(End.ENDED, e.invoked(), e.returned());
+        } else if (!live || life.over != Long.MAX_VALUE) {
+            life.mayHaveRestarted(freed(e));
         } else {
-            if (!live || life.over != Long.MAX_VALUE) {
-                // It had ended, and may have been made anew, for the same owner.
-                life.over = Long.MAX_VALUE;
-                life.end = End.UNKNOWN;
-                life.unanswered = true;
-            }
             life.possibleEnd = Math.max(life.possibleEnd, freed(e));
         }
     }
@@ -401,12 +409,15 @@ final class Checker {
 
     /** The renewal of a claim that was over before it was sent. */
     private void late(Life life, Event e) {
+        Predicate<Event> lostRetry =
+                other -> other.op() == Op.AGAIN && other.attempt() == e.attempt() && other.outcome() == Outcome.UNKNOWN;
         for (Life later : byName.getOrDefault(e.name(), List.of())) {
             if (later != life
                     && later.granted
                     && later.first.op() == Op.ACQUIRE
-                    && later.first.invoked() >= life.first.returned()
-                    && later.first.returned() <= e.invoked()) {
+                    && later.first.invoked() >= life.answered
+                    && later.first.returned() <= e.invoked()
+                    && !anyBetween(later.first.invoked(), e.invoked(), lostRetry)) {
                 lateAnswer(Rule.R2_3, life, e, "after " + later + " was granted");
                 return;
             }
@@ -501,8 +512,10 @@ final class Checker {
             return;
         }
         boolean live = former.over == Long.MAX_VALUE && e.returned() < former.claimEnd;
-        boolean over = former.over <= e.invoked() || former.possibleEnd < e.invoked();
-        boolean endedMeanwhile = !over && endedMeanwhile(former, e);
+        // After a lost response, the heir may have taken over with its first request.
+        Event earliest = known != null && known.end == End.UNKNOWN ? known.first : e;
+        boolean over = former.over <= earliest.invoked() || former.possibleEnd < earliest.invoked();
+        boolean endedMeanwhile = !over && endedMeanwhile(former, earliest);
         Life heir = known != null ? known : new Life(e);
         if (known == null) {
             lives.put(e.attempt(), heir);
@@ -561,6 +574,8 @@ final class Checker {
             extend(heir, e);
         } else if (live && e.outcome() == Outcome.REFUSED) {
             find(Rule.R7_2, "the heir " + heir + " asked again while live and got nothing");
+        } else if (e.outcome() == Outcome.UNKNOWN && heir.possibleEnd >= e.invoked()) {
+            heir.possibleEnd = Math.max(heir.possibleEnd, freed(e));
         }
     }
 

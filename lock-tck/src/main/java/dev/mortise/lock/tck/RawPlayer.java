@@ -272,6 +272,8 @@ final class RawPlayer {
     }
 
     private void again(Try of) {
+        // This may give an heir a new claim, after which repeating its adoption has no defined result.
+        heirs.values().removeIf(heir -> heir.heir == of);
         Grant before = of.grant;
         Event event = acquireNow(of, Op.AGAIN);
         history.add(event);

@@ -1,8 +1,10 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.ScenarioArbitraries.weighted;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.VirtualTimeProperty;
+import dev.mortise.lock.tck.Step.Kind;
 import java.util.List;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.ForAll;
@@ -20,6 +22,26 @@ class CheckerProperties extends VirtualTimeProperty {
         assertThat(verdict.findings()).as(scenario::text).isEmpty();
 
         exclusionChecks += verdict.tries().getOrDefault(Rule.R1_1, 0);
+    }
+
+    @Property(tries = 5_000, seed = "1")
+    void retriesAfterLostResponsesBreakNoRule(@ForAll("retries") List<Step> steps) {
+        correctBackendBreaksNoRule(steps);
+    }
+
+    /** One client and one name, so that lost responses and retries meet the same claim. */
+    @Provide
+    Arbitrary<List<Step>> retries() {
+        return ScenarioArbitraries.steps(
+                        2,
+                        16,
+                        List.of(
+                                weighted(9, Kind.ACQUIRE, Kind.AGAIN, Kind.LOSE),
+                                weighted(3, Kind.ADOPT, Kind.ADOPT_AGAIN, Kind.ADOPT_SECOND),
+                                weighted(6, Kind.RELEASE, Kind.RENEW, Kind.EVICT, Kind.WAIT, Kind.EDGE, Kind.HOLD_UP)))
+                .map(steps -> steps.stream()
+                        .map(step -> step.with(0, 0, step.amount()))
+                        .toList());
     }
 
     @Provide
