@@ -6,6 +6,7 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
 import java.util.Locale;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
@@ -138,11 +139,12 @@ class Trouble extends Exception {
 
     /** A connection that ends before anything was said. */
     private static String hint(Kind kind, String root) {
-        if (kind == Kind.PLAIN && (root.contains("Network closed") || root.contains("Connection reset"))) {
+        boolean closed = Stream.of("Network closed", "ClosedChannel", "Connection reset", "Broken pipe")
+                .anyMatch(root::contains);
+        if (kind == Kind.PLAIN && closed) {
             return "; if it speaks TLS, use etcds://";
         }
-        if ((kind == Kind.SECURE || kind == Kind.IDENTITY)
-                && (root.contains("Network closed") || root.contains("ClosedChannel"))) {
+        if ((kind == Kind.SECURE || kind == Kind.IDENTITY) && closed) {
             return "; if it does not speak TLS, use etcd://";
         }
         return "";

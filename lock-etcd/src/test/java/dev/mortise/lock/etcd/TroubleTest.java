@@ -1,0 +1,21 @@
+package dev.mortise.lock.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.grpc.Status;
+import java.io.IOException;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class TroubleTest {
+    /** Timing decides how a client sees a server hang up on the wrong protocol. */
+    @ParameterizedTest
+    @ValueSource(strings = {"Network closed", "ClosedChannelException", "Connection reset", "Broken pipe"})
+    void closedConnectionSuggestsTheOtherScheme(String cause) {
+        Throwable failure = Status.UNAVAILABLE.withCause(new IOException(cause)).asException();
+        assertThat(Trouble.of(failure, "server", false, Trouble.Kind.SECURE).advice)
+                .contains("use etcd://");
+        assertThat(Trouble.of(failure, "server", false, Trouble.Kind.PLAIN).advice)
+                .contains("use etcds://");
+    }
+}
