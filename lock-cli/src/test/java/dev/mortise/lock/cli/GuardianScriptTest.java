@@ -161,7 +161,7 @@ class GuardianScriptTest {
                 .redirectOutput(folder.resolve("noise").toFile()));
         builder.environment().put("ROLE", "command");
         put(builder);
-        command = builder.start();
+        command = DefaultSignals.start(builder);
     }
 
     private Path out() {
