@@ -22,11 +22,11 @@
     <module>bom</module>
     <module>lock-api</module>
     <module>lock-tck</module>
-    <!-- ./verify builds two at a time, in this order: longest first, and lock-redis well before lock-redlock, which needs it. -->
+    <!-- ./verify builds two at a time, in this order. It keeps etcd away from the load of ZooKeeper's and Redlock's tests. -->
     <module>lock-jdbc</module>
+    <module>lock-etcd</module>
     <module>lock-redis</module>
     <module>lock-zookeeper</module>
-    <module>lock-etcd</module>
     <module>lock-redlock</module>
     <module>examples/hazelcast</module>
     <module>lock-cli</module>

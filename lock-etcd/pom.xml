@@ -14,6 +14,11 @@
   <name>Mortise: locks in etcd</name>
   <description>Locks in an etcd cluster, with fencing tokens: consensus.</description>
 
+  <properties>
+    <!-- One JVM beside another module's build: the test clusters elect a new leader after a stall of 650 ms. -->
+    <mortise.forks>1</mortise.forks>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>
@@ -88,6 +93,7 @@
       </activation>
       <properties>
         <skipTests>false</skipTests>
+        <mortise.forks>4</mortise.forks>
       </properties>
     </profile>
   </profiles>
