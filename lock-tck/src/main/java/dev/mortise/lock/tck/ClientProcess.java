@@ -330,7 +330,6 @@ class ClientProcess {
         return held;
     }
 
-    /** Again and again until it is granted, each time a new attempt. */
     /** Until it is had, or the time is over; which is longer as long as there is no answer. */
     private String last(String[] words) throws InterruptedException {
         int attempt = Integer.parseInt(words[2]);
