@@ -12,7 +12,6 @@ import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -68,12 +67,20 @@ class GuardianScriptTest {
     void start() throws Exception {
         String path = program(shell);
         assertThat(path).as("run: apt-get install " + shell).isNotNull();
-        Files.copy(
-                Path.of(path),
-                Files.createDirectory(folder.resolve("bin")).resolve("sh"),
-                StandardCopyOption.COPY_ATTRIBUTES);
+        Files.createDirectory(folder.resolve("bin"));
+        install(Path.of(path), "sh");
         temporary = Files.createDirectory(folder.resolve("tmp"));
         start(guardian(temporary));
+    }
+
+    /** Copies in a child process: a concurrent fork of this JVM would inherit the open file, and exec fail with ETXTBSY. */
+    private void install(Path program, String name) throws IOException {
+        Process copy = new ProcessBuilder(
+                        "install",
+                        program.toString(),
+                        folder.resolve("bin").resolve(name).toString())
+                .start();
+        assertThat(copy.onExit().join().exitValue()).isZero();
     }
 
     private void start(Process started) throws Exception {
@@ -390,9 +397,8 @@ class GuardianScriptTest {
 
     /** To look for the command's processes takes a program or two, and each takes long where there is much to do. */
     private void slowLooks() throws IOException {
-        Path cat = Files.writeString(
-                folder.resolve("bin").resolve("cat"), "#!/bin/sh\n/bin/sleep 4\nexec /bin/cat \"$@\"\n");
-        Files.setPosixFilePermissions(cat, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Path cat = Files.writeString(folder.resolve("cat"), "#!/bin/sh\n/bin/sleep 4\nexec /bin/cat \"$@\"\n");
+        install(cat, "cat");
     }
 
     @Test
