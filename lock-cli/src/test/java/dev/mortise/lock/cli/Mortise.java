@@ -60,6 +60,7 @@ final class Mortise {
             "-XX:TieredStopAtLevel=1",
             "-XX:+UseSerialGC",
             "-Xmx64m",
+            "-Dsun.misc.unsafe.memory.access=allow",
             // As the manifest of the jar says: from JDK 24 on, the driver would otherwise be told of on standard error.
             "--enable-native-access=ALL-UNNAMED",
             // Where the driver unpacks its library, which a killed JVM leaves behind.
