@@ -52,6 +52,7 @@ public final class PublicApi {
         Path classes = root(anyOfTheModule);
         Path module = classes.getParent().getParent();
         List<String> actual = new PublicApi(classes).lines(anyOfTheModule.getClassLoader());
+        ReleasedApi.assertKept(module, actual);
         Path reviewed = module.resolve("public-api.txt");
         List<String> expected = Files.exists(reviewed) ? Files.readAllLines(reviewed) : List.of();
         if (actual.equals(expected)) {
@@ -88,7 +89,7 @@ public final class PublicApi {
     }
 
     /** A member's line says nothing without the type that it stands under. */
-    private static Set<String> withOwners(List<String> lines) {
+    static Set<String> withOwners(List<String> lines) {
         Set<String> result = new LinkedHashSet<>();
         String owner = "";
         for (String line : lines) {
