@@ -15,7 +15,7 @@ import java.util.Map;
 import org.h2.tools.Server;
 
 /** An H2 server in a process of its own. */
-final class H2Server implements DatabaseServer {
+public final class H2Server implements DatabaseServer {
     private final Path folder;
     private final Map<String, String> environment;
     private final int port;
@@ -23,7 +23,7 @@ final class H2Server implements DatabaseServer {
     private Child process;
 
     /** With these variables in its environment. */
-    H2Server(Map<String, String> environment) {
+    public H2Server(Map<String, String> environment) {
         this.environment = environment;
         port = Ports.free();
         try {

@@ -18,7 +18,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** A Cluster of masters with a third of the slots each; its names stay usable when one of them is down. */
-final class RedisCluster implements Store {
+public final class RedisCluster implements Store {
     private static final int MASTERS = 3;
 
     final List<RedisServer> masters = new ArrayList<>();
@@ -27,7 +27,7 @@ final class RedisCluster implements Store {
     /** Null where nothing befalls them but what a test does. */
     private final Takeover faults;
 
-    RedisCluster(String... settings) {
+    public RedisCluster(String... settings) {
         this(null, settings);
     }
 

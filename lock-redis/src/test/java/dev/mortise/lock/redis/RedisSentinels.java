@@ -19,7 +19,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** A master, a replica, and sentinels that watch over them. */
-final class RedisSentinels implements Store {
+public final class RedisSentinels implements Store {
     static final String MASTER = "mymaster";
 
     final List<RedisServer> servers = new ArrayList<>();
@@ -42,7 +42,7 @@ final class RedisSentinels implements Store {
      * @param password of the servers; null for none
      * @param sentinelPassword null for none
      */
-    RedisSentinels(int count, String password, String sentinelPassword) {
+    public RedisSentinels(int count, String password, String sentinelPassword) {
         this(count, password, sentinelPassword, Duration.ofMillis(1500), null);
     }
 

@@ -1,0 +1,232 @@
+package dev.mortise.lock.cli.release;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.etcd.EtcdServer;
+import dev.mortise.lock.jdbc.H2Server;
+import dev.mortise.lock.jdbc.MariaDbServer;
+import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.redis.RedisCluster;
+import dev.mortise.lock.redis.RedisSentinels;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.zookeeper.ZooKeeperServer;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The release and the current build share each store, as they do during a rolling upgrade or a rollback. */
+@Slow("compatibility with the release")
+@EnabledIfSystemProperty(
+        named = "mortise.thorough",
+        matches = "true",
+        disabledReason = "builds the release; run ./verify --thorough lock-cli")
+class MixedReleaseTest {
+    enum Kind {
+        SQLITE,
+        H2,
+        POSTGRES_TABLE,
+        POSTGRES_ADVISORY,
+        MARIADB_TABLE,
+        MARIADB_ADVISORY,
+        REDIS,
+        REDIS_SENTINEL,
+        REDIS_CLUSTER,
+        REDLOCK,
+        ETCD,
+        ZOOKEEPER
+    }
+
+    /** The release issues no tickets on these. */
+    private static final Set<Kind> WITHOUT_TICKETS =
+            EnumSet.of(Kind.POSTGRES_ADVISORY, Kind.MARIADB_ADVISORY, Kind.REDLOCK, Kind.ETCD, Kind.ZOOKEEPER);
+
+    @TempDir
+    private static Path buildFolder;
+
+    private static ReleasedBuild build;
+
+    @TempDir
+    private Path folder;
+
+    private final List<AutoCloseable> servers = new ArrayList<>();
+
+    @BeforeAll
+    static void buildTheRelease() throws Exception {
+        build = ReleasedBuild.in(buildFolder);
+    }
+
+    @AfterEach
+    void stopServers() throws Exception {
+        for (AutoCloseable server : servers) {
+            server.close();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"api", "tck", "redis", "redlock", "etcd", "zookeeper", "jdbc"})
+    void theApiBaselineIsThatOfTheRelease(String module) {
+        assertThat(Path.of("../lock-" + module, "released-api.txt"))
+                .hasSameTextualContentAs(build.sources().resolve("lock-" + module + "/public-api.txt"));
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void bothReleasesShareAStore(Kind kind) throws Exception {
+        List<String> store = start(kind);
+        boolean tickets = !WITHOUT_TICKETS.contains(kind);
+        boolean database = store.get(0).startsWith("jdbc:");
+        if (database && kind != Kind.SQLITE) {
+            createReleasedTables(store.get(0));
+        }
+
+        // The release alone sets up the store, and exits.
+        long stored;
+        long detached = 0;
+        String ticket = "";
+        try (ApplicationProcess old =
+                released(kind == Kind.REDLOCK ? List.of(store.get(0), "initialise=true") : store)) {
+            assertThat(Path.of(old.call("library"))).startsWith(build.sources());
+            stored = old.number("acquire stored");
+            assertThat(old.call("release stored")).isEqualTo("true");
+            if (database) {
+                assertThat(old.call("fence resource 100")).isEqualTo("accepted");
+            }
+            if (tickets) {
+                detached = old.number("acquire cart");
+                ticket = old.call("detach cart");
+            }
+        }
+
+        try (ApplicationProcess current = new ApplicationProcess(build.currentClassPath(), store, folder)) {
+            assertThat(Path.of(current.call("library"))).startsWith(Path.of("../lock-api"));
+            assertThat(current.number("try stored 0")).isGreaterThan(stored);
+            long adopted = tickets ? adopts(current, ticket, detached) : 0;
+            try (ApplicationProcess old = released(store)) {
+                if (tickets) {
+                    assertThat(old.call("adopt cart " + ticket))
+                            .as("a used ticket")
+                            .isEqualTo("refused");
+                    adopts(old, current.call("detach cart"), adopted);
+                }
+                excludes(old, current);
+                excludes(current, old);
+                contend(old, current);
+                if (database) {
+                    shareTheFence(old, current);
+                }
+                if (database && kind != Kind.SQLITE) {
+                    excludesInATransaction(old, current);
+                    excludesInATransaction(current, old);
+                }
+            }
+        }
+    }
+
+    private static long adopts(ApplicationProcess heir, String ticket, long previousToken) throws IOException {
+        assertThat(heir.call("try cart 0")).as("a detached lock").isEqualTo("refused");
+        long token = heir.number("adopt cart " + ticket);
+        assertThat(token).isGreaterThan(previousToken);
+        return token;
+    }
+
+    private static void excludes(ApplicationProcess holder, ApplicationProcess rival) throws IOException {
+        long token = holder.number("acquire shared");
+        assertThat(rival.call("try shared 0")).isEqualTo("refused");
+        assertThat(rival.call("try shared 200")).isEqualTo("refused");
+        assertThat(rival.number("holder shared")).isEqualTo(token);
+        rival.send("acquire shared");
+        assertThat(holder.call("release shared")).isEqualTo("true");
+        assertThat(Long.parseLong(rival.response())).isGreaterThan(token);
+        assertThat(rival.call("release shared")).isEqualTo("true");
+    }
+
+    private void contend(ApplicationProcess old, ApplicationProcess current) throws IOException {
+        Path tokens = Files.createFile(folder.resolve("tokens"));
+        old.send("append 100 " + tokens);
+        current.send("append 100 " + tokens);
+        assertThat(List.of(old.response(), current.response())).containsOnly("100");
+        assertThat(Files.readAllLines(tokens).stream().map(Long::valueOf).toList())
+                .hasSize(200)
+                .doesNotHaveDuplicates()
+                .isSorted();
+    }
+
+    private static void shareTheFence(ApplicationProcess old, ApplicationProcess current) throws IOException {
+        assertThat(current.call("fence resource 99")).isEqualTo("stale 100");
+        assertThat(current.call("fence resource 101")).isEqualTo("accepted");
+        assertThat(old.call("fence resource 100")).isEqualTo("stale 101");
+    }
+
+    private static void excludesInATransaction(ApplicationProcess holder, ApplicationProcess rival) throws IOException {
+        assertThat(holder.call("begin migration")).isEqualTo("true");
+        assertThat(rival.call("begin migration")).isEqualTo("false");
+        holder.call("commit");
+        rival.call("commit");
+    }
+
+    /** Runs the release's DDL file, as an administrator would. */
+    private static void createReleasedTables(String url) throws IOException, SQLException {
+        String ddl = Files.readString(build.sources()
+                .resolve("lock-jdbc/src/main/resources/dev/mortise/lock/jdbc/" + url.split(":", 3)[1] + ".sql"));
+        try (Connection connection = DriverManager.getConnection(url, "test", "");
+                Statement statement = connection.createStatement()) {
+            for (String sql : ddl.replaceAll("--.*", "").split(";", -1)) {
+                if (!sql.isBlank()) {
+                    statement.execute(sql);
+                }
+            }
+        }
+    }
+
+    private ApplicationProcess released(List<String> store) throws IOException {
+        return new ApplicationProcess(build.releasedClassPath(), store, folder);
+    }
+
+    /** Starts the servers, and returns the URI and the options. */
+    private List<String> start(Kind kind) {
+        String strategy = kind.name().endsWith("TABLE") ? "strategy=table" : "strategy=advisory";
+        return switch (kind) {
+            case SQLITE -> List.of("jdbc:sqlite:" + folder.resolve("locks.db"));
+            case H2 ->
+                List.of("jdbc:h2:tcp://127.0.0.1:" + own(new H2Server(Map.of())).port() + "/locks", "user=test");
+            case POSTGRES_TABLE, POSTGRES_ADVISORY ->
+                List.of(own(new PostgresServer()).url(), "user=test", strategy);
+            case MARIADB_TABLE, MARIADB_ADVISORY ->
+                List.of(own(new MariaDbServer()).url("test"), "user=test", strategy);
+            case REDIS -> List.of("redis://" + redis());
+            case REDIS_SENTINEL ->
+                List.of(own(new RedisSentinels(1, null, null)).uri().orElseThrow());
+            case REDIS_CLUSTER -> List.of(own(new RedisCluster()).uri().orElseThrow());
+            case REDLOCK -> List.of("redlock://" + redis() + "," + redis() + "," + redis());
+            case ETCD -> List.of("etcd://127.0.0.1:" + own(new EtcdServer()).port());
+            case ZOOKEEPER ->
+                List.of("zookeeper://" + own(new ZooKeeperServer()).connectString() + "/app");
+        };
+    }
+
+    private String redis() {
+        return "127.0.0.1:" + own(new RedisServer()).port();
+    }
+
+    private <T extends AutoCloseable> T own(T server) {
+        servers.add(server);
+        return server;
+    }
+}

@@ -1,0 +1,90 @@
+package dev.mortise.lock.cli.release;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** The release, built from git history, and {@link Application} compiled against it. */
+final class ReleasedBuild {
+    private static final String COMMIT = "b0ef2bb";
+    private static final Path CHECKOUT = Path.of("..").toAbsolutePath().normalize();
+
+    private final Path folder;
+
+    private ReleasedBuild(Path folder) {
+        this.folder = folder;
+    }
+
+    static ReleasedBuild in(Path folder) throws IOException, InterruptedException {
+        ReleasedBuild build = new ReleasedBuild(folder);
+        build.run(
+                "commit " + COMMIT + " is needed; use a full clone, or run: git fetch --unshallow",
+                "git",
+                "-C",
+                CHECKOUT.toString(),
+                "archive",
+                "-o",
+                folder.resolve("release.tar").toString(),
+                COMMIT);
+        build.run("cannot unpack the release", "tar", "xf", "release.tar");
+        build.run(
+                "cannot build the release",
+                "mvn",
+                "-B",
+                "-ntp",
+                "-pl",
+                "lock-cli",
+                "-am",
+                "-Dmortise.quick",
+                "package");
+        Path source = Path.of("src/test/java", Application.class.getName().replace('.', '/') + ".java");
+        build.run(
+                "the application may use released API only",
+                jdkTool("javac"),
+                "-proc:none",
+                "-cp",
+                build.releasedClassPath(),
+                "-d",
+                "application",
+                source.toAbsolutePath().toString());
+        return build;
+    }
+
+    static String jdkTool(String name) {
+        return Path.of(System.getProperty("java.home"), "bin", name).toString();
+    }
+
+    Path sources() {
+        return folder;
+    }
+
+    String releasedClassPath() {
+        return withApplication(folder.resolve("lock-cli/target/quick/mortise/lib") + "/*");
+    }
+
+    /** The same application binary over the current build, as after an upgrade without recompilation. */
+    String currentClassPath() {
+        return withApplication(System.getProperty("java.class.path"));
+    }
+
+    private String withApplication(String libraries) {
+        return folder.resolve("application") + File.pathSeparator + libraries;
+    }
+
+    private void run(String ifFailed, String... command) throws IOException, InterruptedException {
+        Path log = folder.resolve("build.log");
+        Process process = new ProcessBuilder(command)
+                .directory(folder.toFile())
+                .redirectErrorStream(true)
+                .redirectOutput(log.toFile())
+                .start();
+        try {
+            if (process.waitFor() != 0) {
+                throw new AssertionError(ifFailed + "\n" + Files.readString(log));
+            }
+        } finally {
+            process.destroyForcibly();
+        }
+    }
+}
