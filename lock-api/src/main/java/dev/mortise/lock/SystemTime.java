@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -10,7 +11,7 @@ final class SystemTime implements TimeSource, AutoCloseable {
     private final ScheduledThreadPoolExecutor timer;
 
     SystemTime() {
-        timer = new ScheduledThreadPoolExecutor(1, Workers.daemons("mortise-timer"), (task, executor) -> {
+        timer = new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-timer"), (task, executor) -> {
             // After close nothing is left to be timed.
         });
         timer.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);

@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -7,11 +8,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.SynchronousQueue;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * The threads of one client, by kind; {@code docs/threads.md} says what may run on which. None may stand in for another:
@@ -61,31 +59,28 @@ abstract class Workers {
         }
     }
 
-    static ThreadFactory daemons(String name) {
-        AtomicInteger number = new AtomicInteger();
-        return task -> {
-            Thread thread = new Thread(task, name + "-" + number.incrementAndGet());
-            thread.setDaemon(true);
-            return thread;
-        };
-    }
-
     static Workers threads() {
-        return new Threads();
+        return new Pools();
     }
 
     static Workers in(VirtualTime time) {
         return new Virtual(time);
     }
 
-    private static final class Threads extends Workers {
+    private static final class Pools extends Workers {
         private final ThreadPoolExecutor renewals = pool("mortise-renew");
         private final ThreadPoolExecutor undos = pool("mortise-undo");
         private final ExecutorService waiting = waitingThreads();
 
         private static ThreadPoolExecutor pool(String name) {
             ThreadPoolExecutor pool = new ThreadPoolExecutor(
-                    2, 2, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), daemons(name), (task, executor) -> {});
+                    2,
+                    2,
+                    10,
+                    TimeUnit.SECONDS,
+                    new LinkedBlockingQueue<>(),
+                    Threads.factory(name),
+                    (task, executor) -> {});
             pool.allowCoreThreadTimeOut(true);
             return pool;
         }
@@ -97,8 +92,7 @@ abstract class Workers {
                         .getMethod("newVirtualThreadPerTaskExecutor")
                         .invoke(null);
             } catch (ReflectiveOperationException e) {
-                return new ThreadPoolExecutor(
-                        0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), daemons("mortise-wait"));
+                return Threads.cachedPool("mortise-wait");
             }
         }
 
@@ -119,7 +113,7 @@ abstract class Workers {
                     waiting.execute(task);
                 } catch (RejectedExecutionException e) {
                     // After close: somebody may still wait for the future that this completes.
-                    daemons("mortise-last").newThread(task).start();
+                    Threads.factory("mortise-last").newThread(task).start();
                 }
             };
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import com.google.protobuf.ByteString;
+import dev.mortise.lock.internal.Threads;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
 import io.etcd.jetcd.api.Compare;
@@ -740,9 +741,7 @@ final class GrpcWire implements Wire {
          * whatever locks its caller has.
          */
         private void end() {
-            Thread thread = new Thread(this::forget, "mortise-etcd-end");
-            thread.setDaemon(true);
-            thread.start();
+            Threads.start("mortise-etcd-end", this::forget);
         }
 
         private void forget() {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -189,11 +190,7 @@ class LeasePool implements AutoCloseable {
         long shortest = idle.keySet().stream().mapToLong(each -> each).min().orElse(1);
         ScheduledThreadPoolExecutor executor = keeper;
         if (executor == null) {
-            executor = new ScheduledThreadPoolExecutor(1, work -> {
-                Thread thread = new Thread(work, "mortise-etcd-pool");
-                thread.setDaemon(true);
-                return thread;
-            });
+            executor = new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-etcd-pool"));
             executor.setKeepAliveTime(10, TimeUnit.SECONDS);
             executor.allowCoreThreadTimeOut(true);
             executor.setRemoveOnCancelPolicy(true);

@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Kept;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Taken;
@@ -31,11 +32,10 @@ import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
@@ -120,7 +120,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     /** In the time of {@link System#nanoTime}; 0 if none is to come. */
     private final AtomicLong nextSweep = new AtomicLong();
 
-    private final ThreadPoolExecutor threads;
+    private final ExecutorService threads;
     private volatile boolean again;
     private volatile boolean closed;
 
@@ -193,11 +193,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
         this.context = context;
         this.limit = limit;
         permits = new Semaphore(limit, true);
-        threads = new ThreadPoolExecutor(0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
-            Thread thread = new Thread(task, "mortise-jdbc-session");
-            thread.setDaemon(true);
-            return thread;
-        });
+        threads = Threads.cachedPool("mortise-jdbc-session");
     }
 
     /** Connects at once, so that what is wrong with the database is found out here. */

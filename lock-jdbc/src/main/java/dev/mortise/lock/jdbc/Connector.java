@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.Threads;
 import java.sql.Connection;
 import java.sql.Driver;
 import java.sql.SQLException;
@@ -48,20 +49,17 @@ final class Connector {
             }
             callers.add(caller);
         }
-        Thread thread = new Thread(
-                () -> {
-                    try {
-                        Connection connection = driver.connect(url, properties);
-                        if (connection == null) {
-                            throw new SQLException("the driver did not take the URL");
-                        }
-                        give(connection, caller);
-                    } catch (Throwable e) {
-                        caller.completeExceptionally(e);
-                    }
-                },
-                "mortise-jdbc-connect");
-        thread.setDaemon(true);
+        Thread thread = Threads.daemon("mortise-jdbc-connect", () -> {
+            try {
+                Connection connection = driver.connect(url, properties);
+                if (connection == null) {
+                    throw new SQLException("the driver did not take the URL");
+                }
+                give(connection, caller);
+            } catch (Throwable e) {
+                caller.completeExceptionally(e);
+            }
+        });
         try {
             thread.start();
         } catch (OutOfMemoryError e) {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -43,12 +44,8 @@ final class H2Dialect extends ServerDialect {
      * H2 runs in the calling thread; and where the database is a file of this process, an interrupt of a thread that reads
      * or writes would close it for all. These are never interrupted. They end a second after their last use.
      */
-    private static final ExecutorService THREADS =
-            new ThreadPoolExecutor(0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
-                Thread thread = new Thread(task, "mortise-jdbc-h2");
-                thread.setDaemon(true);
-                return thread;
-            });
+    private static final ExecutorService THREADS = new ThreadPoolExecutor(
+            0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), Threads.factory("mortise-jdbc-h2"));
 
     private static String until(String lease) {
         return NOW + " + " + lease + " + 1";

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -11,14 +12,11 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.SynchronousQueue;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.Connection;
@@ -137,10 +135,9 @@ final class Servers implements AutoCloseable {
     private final long callTimeout;
     private final Map<HostAndPort, Server> servers = new ConcurrentHashMap<>();
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
-    private final ThreadPoolExecutor aside = new ThreadPoolExecutor(
-            0, Integer.MAX_VALUE, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), daemons("mortise-redis-connect"));
+    private final ExecutorService aside = Threads.cachedPool("mortise-redis-connect");
 
-    private final Thread watcher = daemons("mortise-redis-watch").newThread(this::watchLinks);
+    private final Thread watcher = Threads.factory("mortise-redis-watch").newThread(this::watchLinks);
     private volatile boolean watching;
     private volatile @Nullable Subscriber hints;
     private volatile boolean closed;
@@ -155,15 +152,6 @@ final class Servers implements AutoCloseable {
     void start(Subscriber subscriber) {
         hints = subscriber;
         watcher.start();
-    }
-
-    static ThreadFactory daemons(String name) {
-        AtomicInteger number = new AtomicInteger();
-        return task -> {
-            Thread thread = new Thread(task, name + "-" + number.incrementAndGet());
-            thread.setDaemon(true);
-            return thread;
-        };
     }
 
     /** What a call does with its connection. */
@@ -418,7 +406,9 @@ final class Servers implements AutoCloseable {
                 returnTo(link);
             } else {
                 // Its pool may connect anew on this occasion, which takes as long as it takes.
-                daemons("mortise-redis-return").newThread(() -> returnTo(link)).start();
+                Threads.factory("mortise-redis-return")
+                        .newThread(() -> returnTo(link))
+                        .start();
             }
             return;
         }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Threads;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -408,7 +409,7 @@ final class Subscriber {
         } finally {
             mutex.unlock();
         }
-        Servers.daemons("mortise-redis-subscribe")
+        Threads.factory("mortise-redis-subscribe")
                 .newThread(() -> {
                     boolean ended = false;
                     try {

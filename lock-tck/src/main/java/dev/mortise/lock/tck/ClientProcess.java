@@ -5,6 +5,7 @@ import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -55,11 +56,7 @@ class ClientProcess {
 
     private final String[] arguments;
     private final PrintStream out = System.out;
-    private final ExecutorService pool = Executors.newCachedThreadPool(task -> {
-        Thread thread = new Thread(task, "step");
-        thread.setDaemon(true);
-        return thread;
-    });
+    private final ExecutorService pool = Executors.newCachedThreadPool(Threads.factory("step"));
 
     /** The lease of each name that was granted last, until it is released. */
     private final Map<String, Held> latest = new ConcurrentHashMap<>();
@@ -151,9 +148,7 @@ class ClientProcess {
             client = locks;
             warmUp();
             file = opened;
-            Thread looks = new Thread(this::look, "looks");
-            looks.setDaemon(true);
-            looks.start();
+            Threads.start("looks", this::look);
             // To be compared with the clock of the process that reads the histories.
             answer("ready " + System.nanoTime());
             for (String line = in.readLine(); line != null; line = in.readLine()) {

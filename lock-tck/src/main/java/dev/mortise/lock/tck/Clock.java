@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.internal.Threads;
 import java.util.concurrent.TimeUnit;
 
 /** The clock that a run of the kit lives by. */
@@ -19,18 +20,14 @@ interface Clock {
 
         @Override
         public void at(long when, Runnable what) {
-            Thread thread = new Thread(
-                    () -> {
-                        try {
-                            sleepUntil(when);
-                        } catch (InterruptedException e) {
-                            // Nobody has this thread; then it is done at once.
-                        }
-                        what.run();
-                    },
-                    "lock-tck-clock");
-            thread.setDaemon(true);
-            thread.start();
+            Threads.start("lock-tck-clock", () -> {
+                try {
+                    sleepUntil(when);
+                } catch (InterruptedException e) {
+                    // Nobody has this thread; then it is done at once.
+                }
+                what.run();
+            });
         }
 
         @Override

@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -440,9 +441,7 @@ final class Directed {
 
         Call(Question question) {
             task = new FutureTask<>(question::ask);
-            thread = new Thread(task, "lock-tck");
-            thread.setDaemon(true);
-            thread.start();
+            thread = Threads.start("lock-tck", task);
         }
 
         Attempt within(Duration time, String late) throws Exception {

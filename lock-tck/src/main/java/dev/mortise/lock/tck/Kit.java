@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
@@ -632,9 +633,7 @@ final class Kit implements AutoCloseable {
                 each.run();
                 return null;
             });
-            Thread thread = new Thread(task, "lock-tck-" + tasks.size());
-            thread.setDaemon(true);
-            thread.start();
+            Threads.start("lock-tck-" + tasks.size(), task);
             tasks.add(task);
         }
         @Nullable Exception thrown = null;

@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.internal.Threads;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.TimeUnit;
@@ -16,12 +17,11 @@ final class Lag implements AutoCloseable {
     private static final int HANDS = 4;
 
     private final Deque<Late> all = new ArrayDeque<>();
-    private final Thread thread = new Thread(this::look, "lock-tck-lag");
+    private final Thread thread = Threads.daemon("lock-tck-lag", this::look);
 
     private record Late(long when, long by) {}
 
     Lag() {
-        thread.setDaemon(true);
         thread.start();
     }
 

@@ -3,6 +3,7 @@ package dev.mortise.lock.tck;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -724,19 +725,15 @@ final class Ordeal {
     // --------------------------------------------------------------------------------------------------- threads
 
     private Thread start(Work work) {
-        Thread thread = new Thread(
-                () -> {
-                    try {
-                        work.run();
-                    } catch (InterruptedException e) {
-                        // It is told to end.
-                    } catch (Exception e) {
-                        broken(Rule.R6_5, "a call threw " + e);
-                    }
-                },
-                "lock-tck-ordeal");
-        thread.setDaemon(true);
-        thread.start();
+        Thread thread = Threads.start("lock-tck-ordeal", () -> {
+            try {
+                work.run();
+            } catch (InterruptedException e) {
+                // It is told to end.
+            } catch (Exception e) {
+                broken(Rule.R6_5, "a call threw " + e);
+            }
+        });
         synchronized (threads) {
             threads.add(thread);
         }

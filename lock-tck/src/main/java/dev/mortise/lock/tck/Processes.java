@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.Event.Outcome;
@@ -202,9 +203,7 @@ final class Processes implements AutoCloseable {
     }
 
     private static void aside(Runnable task) {
-        Thread thread = new Thread(task, "lock-tck-start");
-        thread.setDaemon(true);
-        thread.start();
+        Threads.start("lock-tck-start", task);
     }
 
     private int makeArchive(List<String> options) throws IOException, InterruptedException {
@@ -313,9 +312,7 @@ final class Processes implements AutoCloseable {
             process.destroyForcibly();
             throw new NoCommonClock();
         }
-        Thread reader = new Thread(() -> member.answers(out), "lock-tck-answers");
-        reader.setDaemon(true);
-        reader.start();
+        Threads.start("lock-tck-answers", () -> member.answers(out));
         return member;
     }
 
@@ -649,9 +646,7 @@ final class Processes implements AutoCloseable {
                                 Event.of(-1, -1, Step.word(fault), Op.FAULT, Outcome.DONE, from, System.nanoTime()));
                     },
                     task -> {
-                        Thread thread = new Thread(task, "lock-tck-fault");
-                        thread.setDaemon(true);
-                        thread.start();
+                        Threads.start("lock-tck-fault", task);
                     });
         }
 

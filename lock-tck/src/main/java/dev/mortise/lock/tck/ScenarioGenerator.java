@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.internal.Threads;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
@@ -29,12 +30,8 @@ final class ScenarioGenerator {
     /** jqwik's default size hint. */
     private static final int GEN_SIZE = 1000;
 
-    private static final Executor JQWIK =
-            new ThreadPoolExecutor(0, 1, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), task -> {
-                Thread thread = new Thread(task, "lock-tck-jqwik");
-                thread.setDaemon(true);
-                return thread;
-            });
+    private static final Executor JQWIK = new ThreadPoolExecutor(
+            0, 1, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), Threads.factory("lock-tck-jqwik"));
 
     private final String originPrefix;
     private final Arbitrary<List<Step>> arbitrary;

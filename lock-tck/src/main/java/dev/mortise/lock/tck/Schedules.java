@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -123,21 +124,17 @@ final class Schedules implements AutoCloseable {
         List<Thread> threads = new ArrayList<>();
         int some = Math.min(lanes.size(), 1 + left.size() / WORTH);
         for (Processes lane : lanes.subList(0, some)) {
-            Thread thread = new Thread(
-                    () -> {
-                        try {
-                            for (Scenario next = take(left, until); next != null; next = take(left, until)) {
-                                play(lane, next, player);
-                            }
-                        } catch (IOException | InterruptedException | RuntimeException e) {
-                            synchronized (thrown) {
-                                thrown.add(e);
-                            }
-                        }
-                    },
-                    "lock-tck-processes");
-            thread.setDaemon(true);
-            thread.start();
+            Thread thread = Threads.start("lock-tck-processes", () -> {
+                try {
+                    for (Scenario next = take(left, until); next != null; next = take(left, until)) {
+                        play(lane, next, player);
+                    }
+                } catch (IOException | InterruptedException | RuntimeException e) {
+                    synchronized (thrown) {
+                        thrown.add(e);
+                    }
+                }
+            });
             threads.add(thread);
         }
         for (Thread thread : threads) {

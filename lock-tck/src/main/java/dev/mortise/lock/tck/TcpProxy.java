@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.internal.Threads;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -211,9 +212,7 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     private static void daemon(Runnable work) {
-        Thread thread = new Thread(work, "tcp-proxy");
-        thread.setDaemon(true);
-        thread.start();
+        Threads.start("tcp-proxy", work);
     }
 
     private void accept() {

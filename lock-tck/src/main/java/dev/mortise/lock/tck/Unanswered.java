@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -584,9 +585,7 @@ final class Unanswered {
 
     private static <T> FutureTask<T> start(Callable<T> call) {
         FutureTask<T> task = new FutureTask<>(call);
-        Thread thread = new Thread(task, "lock-tck");
-        thread.setDaemon(true);
-        thread.start();
+        Threads.start("lock-tck", task);
         return task;
     }
 

@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Threads;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -186,9 +187,7 @@ final class Session implements Watcher {
         }
         // Where they know it this counts as a sign of life to them: not again before it can have ended.
         lostAt = ticker.getAsLong() + timeout();
-        Thread asks = new Thread(() -> ask(lostFor), "mortise-zookeeper-ask");
-        asks.setDaemon(true);
-        asks.start();
+        Threads.start("mortise-zookeeper-ask", () -> ask(lostFor));
     }
 
     private void ask(long nanos) {

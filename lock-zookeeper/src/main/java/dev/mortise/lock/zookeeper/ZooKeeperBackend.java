@@ -2,6 +2,7 @@ package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -208,11 +209,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         shortest = shortestSession.toNanos();
         tau = shortest / 4;
         here = connector.givesUpWithin(context.callTimeout().toMillis());
-        ScheduledThreadPoolExecutor one = new ScheduledThreadPoolExecutor(1, work -> {
-            Thread thread = new Thread(work, "mortise-zookeeper-keeper");
-            thread.setDaemon(true);
-            return thread;
-        });
+        ScheduledThreadPoolExecutor one =
+                new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-zookeeper-keeper"));
         one.setRemoveOnCancelPolicy(true);
         keeper = one;
         long each = Math.max(5_000_000, Math.min(shortest / 10, 400_000_000));
@@ -416,9 +414,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
 
     /** It waits for the server. */
     private static Thread closeElsewhere(Session session, long nanos) {
-        Thread thread = new Thread(() -> session.close(nanos), "mortise-zookeeper-close");
-        thread.setDaemon(true);
-        thread.start();
+        Thread thread = Threads.start("mortise-zookeeper-close", () -> session.close(nanos));
         return thread;
     }
 
