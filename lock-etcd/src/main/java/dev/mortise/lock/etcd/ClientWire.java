@@ -131,7 +131,7 @@ final class ClientWire implements Wire {
         return Trouble.of(inner, SHOWN, true, Trouble.Kind.OWN);
     }
 
-    private static GetOption line(Keys keys, GetOption.SortOrder order, int many, long latest, boolean here) {
+    private static GetOption line(StoredLayout keys, GetOption.SortOrder order, int many, long latest, boolean here) {
         return GetOption.builder()
                 .withSerializable(here)
                 .withRange(bytes(keys.end()))
@@ -142,13 +142,13 @@ final class ClientWire implements Wire {
                 .build();
     }
 
-    private static Op oldestOp(Keys keys, int many) {
+    private static Op oldestOp(StoredLayout keys, int many) {
         return Op.get(bytes(keys.start()), line(keys, GetOption.SortOrder.ASCEND, many, 0, false));
     }
 
     /** jetcd compares no ranges: whether anybody is there is asked before, and seen again after. */
     @Override
-    public Line enter(Keys keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
             throws Trouble, InterruptedException {
         String own = keys.of(owner);
         if (ifFree) {
@@ -190,7 +190,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Line look(Keys keys, String owner, long created, boolean here, Limit limit)
+    public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
             throws Trouble, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
@@ -214,7 +214,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Left leave(Keys keys, String owner, Limit limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
                         .txn()
@@ -246,7 +246,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(Keys keys, Limit limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException {
         return first(call(
                 () -> client.getKVClient()
                         .get(bytes(keys.start()), line(keys, GetOption.SortOrder.ASCEND, 1, 0, false)),

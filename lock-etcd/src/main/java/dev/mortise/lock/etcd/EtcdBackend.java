@@ -263,7 +263,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long seconds = seconds(claim);
-        Keys keys = Keys.of(prefix, claim.name());
+        StoredLayout keys = StoredLayout.of(prefix, claim.name());
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
@@ -282,7 +282,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 Wire.Entry ahead = line.ahead();
                 if (ahead != null) {
                     // Whoever does not keep this layout cannot be waited for either.
-                    long unused = Keys.seconds(ahead.value());
+                    long unused = StoredLayout.seconds(ahead.value());
                 }
                 if (line.own() == null) {
                     forget(keys.of(claim.owner()), seat, null, whole);
@@ -330,7 +330,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Sends the own key; again with another lease if the first one has ended. */
-    private Wire.Line enter(Claim claim, Keys keys, Seat seat, long seconds, boolean ifFree, Limit limit)
+    private Wire.Line enter(Claim claim, StoredLayout keys, Seat seat, long seconds, boolean ifFree, Limit limit)
             throws Trouble, InterruptedException {
         for (int i = 0; ; i++) {
             LeasePool.Lease lease = seat.lease();
@@ -345,7 +345,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             Wire.Line line;
             long sent = System.nanoTime();
             try {
-                line = wire.enter(keys, claim.owner(), Keys.value(lease.seconds), lease.id, ifFree, limit);
+                line = wire.enter(keys, claim.owner(), StoredLayout.value(lease.seconds), lease.id, ifFree, limit);
             } catch (Wire.LeaseGone e) {
                 // Nothing on it can take effect any more, an earlier entering neither.
                 seat.sure();
@@ -373,8 +373,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 return line;
             }
             // From an earlier call, on a lease of which only the store knows, and not for how long it lives.
-            LeasePool.Lease its =
-                    new LeasePool.Lease(own.lease(), Keys.seconds(own.value()), seconds, context.nanoTime() - YEARS);
+            LeasePool.Lease its = new LeasePool.Lease(
+                    own.lease(), StoredLayout.seconds(own.value()), seconds, context.nanoTime() - YEARS);
             pool.giveBack(lease);
             seat.entered(its, own.created());
             seat.sure();
@@ -388,7 +388,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      *
      * @return null if the claim has ended meanwhile; the seat then has no lease
      */
-    private @Nullable Attempt granted(Claim claim, Keys keys, Seat seat, long created, Limit limit)
+    private @Nullable Attempt granted(Claim claim, StoredLayout keys, Seat seat, long created, Limit limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
@@ -409,11 +409,14 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     private static Attempt held(Wire.@Nullable Entry by) throws Trouble {
         // What is left is less, and to ask for it would be one more round trip.
-        return by == null ? Attempt.held(PAUSE) : Attempt.held(PAUSE, Duration.ofSeconds(Keys.seconds(by.value())));
+        return by == null
+                ? Attempt.held(PAUSE)
+                : Attempt.held(PAUSE, Duration.ofSeconds(StoredLayout.seconds(by.value())));
     }
 
     /** Leaves the line, because the time is over. */
-    private Attempt giveUp(Claim claim, Keys keys, Seat seat, Limit limit) throws Trouble, InterruptedException {
+    private Attempt giveUp(Claim claim, StoredLayout keys, Seat seat, Limit limit)
+            throws Trouble, InterruptedException {
         Wire.Left left = wire.leave(keys, claim.owner(), limit);
         forget(keys.of(claim.owner()), seat, left, limit);
         Wire.Entry oldest = left.oldest();
@@ -421,7 +424,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** After an interrupt. What is not done is the caller's: it releases. */
-    private void withdraw(Claim claim, Keys keys, Seat seat) {
+    private void withdraw(Claim claim, StoredLayout keys, Seat seat) {
         Limit limit = Limit.uninterruptible(budget);
         try {
             seat.release();
@@ -483,7 +486,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      *
      * @return null if it was not to be: then {@link #await} looks for itself
      */
-    private @Nullable Attempt follow(Claim claim, Keys keys, Seat seat, Wire.Line entered, Limit whole)
+    private @Nullable Attempt follow(Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, Limit whole)
             throws Trouble, InterruptedException {
         Wire.Entry next = entered.ahead();
         if (next == null || seats.containsKey(next.key())) {
@@ -507,7 +510,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private @Nullable Attempt follow(
-            Claim claim, Keys keys, Seat seat, Wire.Line entered, LineWatches.Place place, Limit whole)
+            Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, LineWatches.Place place, Limit whole)
             throws Trouble, InterruptedException {
         Limit patience = whole.part(whole.left() - budget.toNanos());
         if (!place.begun(patience.part(budget.toNanos()))) {
@@ -529,7 +532,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 : null;
     }
 
-    private Attempt await(Claim claim, Keys keys, Seat seat, long seconds, Wire.Entry first, Limit whole)
+    private Attempt await(Claim claim, StoredLayout keys, Seat seat, long seconds, Wire.Entry first, Limit whole)
             throws Trouble, InterruptedException {
         Wire.Entry ahead = first;
         // What is left of the patience; the rest of the whole is for leaving.
@@ -650,7 +653,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * by their creation, so once it shows the own key with nobody before it, nobody can come before it later. Whether the lease
      * still lives it cannot say; that is counted from the last proof.
      */
-    private Wire.Line look(Claim claim, Keys keys, Seat seat, boolean told, Limit limit)
+    private Wire.Line look(Claim claim, StoredLayout keys, Seat seat, boolean told, Limit limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
@@ -676,7 +679,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         return left == 0 ? new Wire.Line(null, false, line.ahead(), line.term()) : line;
     }
 
-    private Wire.Line again(Claim claim, Keys keys, Seat seat, long seconds, Limit limit)
+    private Wire.Line again(Claim claim, StoredLayout keys, Seat seat, long seconds, Limit limit)
             throws Trouble, InterruptedException {
         // With it goes the key, should it be there after all.
         end(seat, limit);
@@ -715,7 +718,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             List<Asked> known = new ArrayList<>();
             List<Asked> unknown = new ArrayList<>();
             for (Grant grant : grants) {
-                Asked asked = new Asked(grant, Keys.of(prefix, grant.name()).of(grant.owner()));
+                Asked asked =
+                        new Asked(grant, StoredLayout.of(prefix, grant.name()).of(grant.owner()));
                 Seat seat = seats.get(asked.key);
                 LeasePool.Lease lease = seat == null ? null : seat.lease();
                 if (lease != null && seat != null && seat.created() == grant.token()) {
@@ -839,11 +843,11 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private interface Removal {
-        Wire.Left of(Keys keys, Seat seat, Limit limit) throws Trouble, InterruptedException;
+        Wire.Left of(StoredLayout keys, Seat seat, Limit limit) throws Trouble, InterruptedException;
     }
 
     private boolean release(Claim claim, Removal removal) {
-        Keys keys = Keys.of(prefix, claim.name());
+        StoredLayout keys = StoredLayout.of(prefix, claim.name());
         String tried = "release " + keys;
         Limit limit = Limit.uninterruptible(budget);
         String key = keys.of(claim.owner());
@@ -881,7 +885,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * Removes the key and, if nobody else is in line, makes that of {@code next} in one transaction, which goes on a lease of
      * its own. If it had no answer, that lease is ended first, and the transaction with it, should it still be on its way.
      */
-    private Wire.Left pass(Claim claim, Keys keys, Seat seat, Claim next, Consumer<Attempt> passed, Limit limit)
+    private Wire.Left pass(Claim claim, StoredLayout keys, Seat seat, Claim next, Consumer<Attempt> passed, Limit limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = null;
         if (seat.created() != 0 && next.lease().compareTo(LONGEST) <= 0) {
@@ -907,7 +911,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     claim.owner(),
                     seat.created(),
                     next.owner(),
-                    Keys.value(lease.seconds),
+                    StoredLayout.value(lease.seconds),
                     lease.id,
                     limit.part(limit.left() / 3));
             Wire.Entry made = left == null ? null : left.next();
@@ -950,14 +954,14 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        Keys keys = Keys.of(prefix, Claim.requireName(name));
+        StoredLayout keys = StoredLayout.of(prefix, Claim.requireName(name));
         Limit limit = Limit.uninterruptible(budget);
         try {
             Wire.Entry oldest = wire.oldest(keys, limit);
             if (oldest == null) {
                 return Optional.empty();
             }
-            long unused = Keys.seconds(oldest.value());
+            long unused = StoredLayout.seconds(oldest.value());
             long left = left(oldest.lease(), limit);
             return Optional.of(
                     Holder.of(keys.owner(oldest.key()), oldest.created(), Duration.ofSeconds(Math.max(0, left))));

@@ -41,7 +41,7 @@ public final class EtcdFence {
      * @param client of the etcd that the lock is in, by whose transactions the comparisons are used; not closed
      */
     public EtcdFence(Client client) {
-        this(client, Keys.PREFIX, Duration.ofSeconds(3));
+        this(client, StoredLayout.PREFIX, Duration.ofSeconds(3));
     }
 
     /**
@@ -52,7 +52,7 @@ public final class EtcdFence {
      */
     public EtcdFence(Client client, String prefix, Duration timeout) {
         this.client = Objects.requireNonNull(client, "client");
-        this.prefix = Keys.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
+        this.prefix = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
         this.timeout = Objects.requireNonNull(timeout, "timeout");
         if (timeout.isZero() || timeout.isNegative()) {
             throw new IllegalArgumentException("timeout must be positive: " + timeout);
@@ -70,7 +70,7 @@ public final class EtcdFence {
      * @throws LockStoreException if there was no answer in time, or something else than a lock
      */
     public Optional<Cmp> of(String name, long token) throws InterruptedException {
-        Keys keys = Keys.of(prefix, Claim.requireName(name));
+        StoredLayout keys = StoredLayout.of(prefix, Claim.requireName(name));
         if (token <= 0) {
             throw new IllegalArgumentException("token must be positive: " + token);
         }
@@ -90,7 +90,7 @@ public final class EtcdFence {
             if (oldest.isEmpty() || oldest.get(0).getCreateRevision() != token) {
                 return Optional.empty();
             }
-            long unused = Keys.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
+            long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
             return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(token)));
         } catch (Trouble e) {
             throw new LockStoreException(

@@ -34,7 +34,7 @@ public final class EtcdLocks {
      * @see #over(Client, String, BackendContext)
      */
     public static LockBackend over(Client client) {
-        return over(client, Keys.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return over(client, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
     }
 
     /**
@@ -47,7 +47,7 @@ public final class EtcdLocks {
      */
     public static LockBackend over(Client client, String prefix, BackendContext context) {
         Objects.requireNonNull(client, "client");
-        String checked = Keys.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
+        String checked = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
         return new EtcdBackend(new ClientWire(client), checked, context).opened();
     }
 }

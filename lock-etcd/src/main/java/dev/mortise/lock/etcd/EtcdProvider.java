@@ -18,7 +18,7 @@ public final class EtcdProvider implements BackendProvider {
     private static final int PORT = 2379;
 
     private static final Option<String> PREFIX = Option.text(
-            "prefix", Keys.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
+            "prefix", StoredLayout.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
 
     private static final Option<String> TRUST = Option.text(
             "trust", "", "A PEM file with the certificates to trust, in place of those that the JVM trusts.");
@@ -44,7 +44,7 @@ public final class EtcdProvider implements BackendProvider {
         if (!schemes().containsKey(uri.scheme())) {
             throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; etcd and etcds are");
         }
-        String prefix = Keys.requirePrefix(uri.get(PREFIX));
+        String prefix = StoredLayout.requirePrefix(uri.get(PREFIX));
         if (uri.hosts().isEmpty()) {
             throw new IllegalArgumentException("uri names no host, as in " + uri.scheme() + "://host:" + PORT);
         }

@@ -377,7 +377,7 @@ final class GrpcWire implements Wire {
         return RequestOp.newBuilder().setRequestRange(range).build();
     }
 
-    private static RequestOp removal(Keys keys, String owner) {
+    private static RequestOp removal(StoredLayout keys, String owner) {
         return RequestOp.newBuilder()
                 .setRequestDeleteRange(DeleteRangeRequest.newBuilder()
                         .setKey(bytes(keys.of(owner)))
@@ -398,7 +398,7 @@ final class GrpcWire implements Wire {
         return RangeRequest.newBuilder().setKey(bytes(key)).build();
     }
 
-    private static RangeRequest.Builder line(Keys keys, RangeRequest.SortOrder order, int many) {
+    private static RangeRequest.Builder line(StoredLayout keys, RangeRequest.SortOrder order, int many) {
         return RangeRequest.newBuilder()
                 .setKey(bytes(keys.start()))
                 .setRangeEnd(bytes(keys.end()))
@@ -407,7 +407,7 @@ final class GrpcWire implements Wire {
                 .setLimit(many);
     }
 
-    private static RangeRequest oldest(Keys keys, int many) {
+    private static RangeRequest oldest(StoredLayout keys, int many) {
         return line(keys, RangeRequest.SortOrder.ASCEND, many).build();
     }
 
@@ -434,7 +434,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Line enter(Keys keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
             throws Trouble, InterruptedException {
         String own = keys.of(owner);
         Compare.Builder condition = Compare.newBuilder()
@@ -472,7 +472,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Line look(Keys keys, String owner, long created, boolean here, Limit limit)
+    public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
             throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(
@@ -505,7 +505,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Left leave(Keys keys, String owner, Limit limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(op(oldest(keys, 2)))
                 .addSuccess(removal(keys, owner))
@@ -514,7 +514,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Left pass(Keys keys, String owner, long created, String next, String value, long lease, Limit limit)
+    public Left pass(StoredLayout keys, String owner, long created, String next, String value, long lease, Limit limit)
             throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 // Of all keys of a range it holds only if it does of each.
@@ -552,7 +552,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(Keys keys, Limit limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException {
         return first(call(KVGrpc.getRangeMethod(), oldest(keys, 1), true, limit).value());
     }
 
@@ -864,7 +864,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Watching watch(Keys keys, Departures to) {
+    public Watching watch(StoredLayout keys, Departures to) {
         return watches.get(WatchFlow::new, flow -> flow.start(WatchGrpc.getWatchMethod()))
                 .watch(
                         WatchCreateRequest.newBuilder()

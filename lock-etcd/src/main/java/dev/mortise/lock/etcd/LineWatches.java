@@ -33,7 +33,7 @@ final class LineWatches {
 
     /** Begins one; null where what a watch missed would not be known. */
     interface Opener {
-        Wire.@Nullable Watching watch(Keys keys, Wire.Departures to);
+        Wire.@Nullable Watching watch(StoredLayout keys, Wire.Departures to);
     }
 
     private final Opener opener;
@@ -46,7 +46,7 @@ final class LineWatches {
     }
 
     /** For one who has entered. Null if this store cannot be followed so. */
-    synchronized @Nullable Place join(Keys keys, String own) {
+    synchronized @Nullable Place join(StoredLayout keys, String own) {
         Line line = lines.remove(keys.start());
         if (line == null || line.over) {
             line = new Line();
@@ -62,7 +62,7 @@ final class LineWatches {
     }
 
     /** Ends the watch of this name, if nobody here waits by it. */
-    synchronized void leave(Keys keys) {
+    synchronized void leave(StoredLayout keys) {
         Line line = lines.get(keys.start());
         if (line != null && line.places.isEmpty()) {
             lines.remove(keys.start());

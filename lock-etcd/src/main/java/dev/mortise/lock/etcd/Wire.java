@@ -142,7 +142,7 @@ interface Wire extends AutoCloseable {
      * @param ifFree only if nobody is in it
      * @throws LeaseGone if there is no such lease; nothing was done
      */
-    Line enter(Keys keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
             throws Trouble, InterruptedException;
 
     /**
@@ -150,10 +150,11 @@ interface Wire extends AutoCloseable {
      *
      * @param here as one server has it, which may be behind: what it answers of the term proves nothing then
      */
-    Line look(Keys keys, String owner, long created, boolean here, Limit limit) throws Trouble, InterruptedException;
+    Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
+            throws Trouble, InterruptedException;
 
     /** Removes the own entry. Asked again without an answer. */
-    Left leave(Keys keys, String owner, Limit limit) throws Trouble, InterruptedException;
+    Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException;
 
     /**
      * Removes the own entry and, if nobody else is in the line, makes one for another owner in the same step: it is then the
@@ -166,7 +167,7 @@ interface Wire extends AutoCloseable {
      * @throws LeaseGone if there is no such lease; nothing was done
      */
     default @Nullable Left pass(
-            Keys keys, String owner, long created, String next, String value, long lease, Limit limit)
+            StoredLayout keys, String owner, long created, String next, String value, long lease, Limit limit)
             throws Trouble, InterruptedException {
         return null;
     }
@@ -176,7 +177,7 @@ interface Wire extends AutoCloseable {
 
     /** The oldest of a name. */
     @Nullable
-    Entry oldest(Keys keys, Limit limit) throws Trouble, InterruptedException;
+    Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException;
 
     Granted grant(long seconds, Limit limit) throws Trouble, InterruptedException;
 
@@ -195,7 +196,7 @@ interface Wire extends AutoCloseable {
     Watching watch(String key);
 
     /** Watches all of a name's keys; null where what a watch missed would not be known. Its {@code await} tells of its end. */
-    default @Nullable Watching watch(Keys keys, Departures to) {
+    default @Nullable Watching watch(StoredLayout keys, Departures to) {
         return null;
     }
 

@@ -75,11 +75,11 @@ class EtcdBackendTest {
     }
 
     private static int queued(EtcdStore in, String name) {
-        return in.server.count(Keys.of(Keys.PREFIX, name).start());
+        return in.server.count(StoredLayout.of(StoredLayout.PREFIX, name).start());
     }
 
     private String leaseOf(Grant grant) {
-        String key = Keys.of(Keys.PREFIX, grant.name()).of(grant.owner());
+        String key = StoredLayout.of(StoredLayout.PREFIX, grant.name()).of(grant.owner());
         String entry = store.server.post("/v3/kv/range", "{\"key\":\"" + EtcdServer.base64(key) + "\"}");
         int at = entry.indexOf("\"lease\":\"") + 9;
         return entry.substring(at, entry.indexOf('"', at));
@@ -380,7 +380,8 @@ class EtcdBackendTest {
             assertThat(queued("late-heir")).isZero();
 
             Grant second = grant(backend, claim("late-heir"));
-            store.server.delete(Keys.of(Keys.PREFIX, "late-heir").of(second.owner()));
+            store.server.delete(
+                    StoredLayout.of(StoredLayout.PREFIX, "late-heir").of(second.owner()));
             assertThat(backend.release(second.claim(), next, passed::set)).isFalse();
             assertThat(passed.get()).isNull();
             assertThat(queued("late-heir")).isZero();
@@ -602,7 +603,7 @@ class EtcdBackendTest {
                 }
             });
             await().atMost(LONG).until(() -> queued("removed") == 2);
-            store.server.delete(Keys.of(Keys.PREFIX, "removed").of(waits.owner()));
+            store.server.delete(StoredLayout.of(StoredLayout.PREFIX, "removed").of(waits.owner()));
             await().atMost(LONG).until(() -> queued("removed") == 2);
             assertThat(holder.release(held)).isTrue();
             thread.join();
@@ -713,8 +714,9 @@ class EtcdBackendTest {
                 });
                 begun.await();
                 await().atMost(LONG)
-                        .until(() ->
-                                own.server.count(Keys.of(Keys.PREFIX, "frozen").start()) == 2);
+                        .until(() -> own.server.count(StoredLayout.of(StoredLayout.PREFIX, "frozen")
+                                        .start())
+                                == 2);
                 own.server.freeze();
                 try {
                     within(timeout, () -> backend.acquire(claim("frozen"), Duration.ZERO), true);
@@ -777,8 +779,9 @@ class EtcdBackendTest {
                     return true;
                 });
                 await().atMost(LONG)
-                        .until(() ->
-                                own.server.count(Keys.of(Keys.PREFIX, "ghost").start()) == 0);
+                        .until(() -> own.server.count(StoredLayout.of(StoredLayout.PREFIX, "ghost")
+                                        .start())
+                                == 0);
                 Claim next = claim("ghost");
                 assertThat(other.acquire(next, Duration.ZERO).grant()).isPresent();
                 Claim again = claim("ghost-2");
@@ -812,7 +815,8 @@ class EtcdBackendTest {
             store.server.post(
                     "/v3/kv/put",
                     "{\"key\":\""
-                            + EtcdServer.base64(Keys.of(Keys.PREFIX, "format").of("x")) + "\",\"value\":\""
+                            + EtcdServer.base64(StoredLayout.of(StoredLayout.PREFIX, "format")
+                                    .of("x")) + "\",\"value\":\""
                             + EtcdServer.base64("2:30") + "\"}");
             assertThatThrownBy(() -> backend.acquire(claim("format"), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)

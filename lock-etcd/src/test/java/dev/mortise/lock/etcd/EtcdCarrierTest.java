@@ -103,11 +103,11 @@ class EtcdCarrierTest {
 
     /** Keys of the lock, queued or live. */
     private int keys() {
-        return server.count(Keys.of(Keys.PREFIX, name).start());
+        return server.count(StoredLayout.of(StoredLayout.PREFIX, name).start());
     }
 
     private String keyOf(Grant grant) {
-        return Keys.of(Keys.PREFIX, grant.name()).of(grant.owner());
+        return StoredLayout.of(StoredLayout.PREFIX, grant.name()).of(grant.owner());
     }
 
     /** In a call of its own, that fails in time and may have had effect. */
@@ -346,7 +346,7 @@ class EtcdCarrierTest {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
-        server.delete(Keys.of(Keys.PREFIX, name).of(second.owner()));
+        server.delete(StoredLayout.of(StoredLayout.PREFIX, name).of(second.owner()));
         assertThat(holds.release(near, hold)).isTrue();
         assertGrantedOrUnknown(wait, second);
     }
@@ -671,7 +671,7 @@ class EtcdCarrierTest {
             }
             client.close();
         }
-        String start = Keys.of(Keys.PREFIX, name + "-").start();
+        String start = StoredLayout.of(StoredLayout.PREFIX, name + "-").start();
         assertThat(server.count(start.substring(0, start.length() - 1))).isZero();
         assertThat(server.metric("etcd_debugging_mvcc_watcher_total")).isZero();
         // Those without a key end by themselves.

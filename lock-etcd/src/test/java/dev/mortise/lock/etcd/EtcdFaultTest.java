@@ -184,7 +184,7 @@ class EtcdFaultTest {
                 assertThat(e.getCause()).isInstanceOf(LockStoreException.class);
             }
             Hold hold = held.get(i);
-            String key = Keys.of(Keys.PREFIX, hold.claim.name()).of(hold.claim.owner());
+            String key = StoredLayout.of(StoredLayout.PREFIX, hold.claim.name()).of(hold.claim.owner());
             long left = TimeUnit.SECONDS.toNanos(1 + left(next, key));
             assertThat(hold.until - System.nanoTime())
                     .as("what the holder counts on")

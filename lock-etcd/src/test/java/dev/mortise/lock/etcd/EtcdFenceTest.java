@@ -109,7 +109,7 @@ class EtcdFenceTest {
             });
             Awaitility.await()
                     .atMost(LONG)
-                    .until(() -> server.count(Keys.of("mortise", "line").start()) == 2);
+                    .until(() -> server.count(StoredLayout.of("mortise", "line").start()) == 2);
             String all = server.post(
                     "/v3/kv/range",
                     "{\"key\":\"" + EtcdServer.base64("mortise//line/") + "\",\"range_end\":\""
@@ -165,7 +165,8 @@ class EtcdFenceTest {
             Thread release = EtcdStore.inAThread(() -> {
                 Awaitility.await()
                         .atMost(LONG)
-                        .until(() -> server.count(Keys.of("mortise", "own").start()) == 2);
+                        .until(() ->
+                                server.count(StoredLayout.of("mortise", "own").start()) == 2);
                 mine.release(held);
             });
             Grant next = theirs.acquire(other, LONG).grant().orElseThrow();
@@ -176,7 +177,8 @@ class EtcdFenceTest {
             Thread hands = EtcdStore.inAThread(() -> {
                 Awaitility.await()
                         .atMost(LONG)
-                        .until(() -> server.count(Keys.of("mortise", "own").start()) == 2);
+                        .until(() ->
+                                server.count(StoredLayout.of("mortise", "own").start()) == 2);
                 theirs.release(other);
             });
             assertThat(mine.acquire(third, LONG).grant().orElseThrow().token()).isGreaterThan(next.token());

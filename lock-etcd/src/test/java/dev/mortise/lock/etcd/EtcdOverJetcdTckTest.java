@@ -26,6 +26,6 @@ class EtcdOverJetcdTckTest extends StoreTck {
                 .loadBalancerPolicy("round_robin")
                 .build();
         onClose.accept(client::close);
-        return EtcdLocks.over(client, Keys.PREFIX, context);
+        return EtcdLocks.over(client, StoredLayout.PREFIX, context);
     }
 }

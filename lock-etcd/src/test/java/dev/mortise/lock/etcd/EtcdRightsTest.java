@@ -42,7 +42,7 @@ class EtcdRightsTest {
     private static final String ROOT = "root:administrator";
 
     /** As docs/stores/etcd.md lists them: to read and write what begins so. */
-    private static final String RIGHTS = Keys.PREFIX + "/";
+    private static final String RIGHTS = StoredLayout.PREFIX + "/";
 
     private static EtcdServer server;
     private static int number;

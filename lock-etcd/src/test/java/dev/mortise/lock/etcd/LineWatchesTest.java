@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Timeout;
 /** Whose turn it is, by what a watch tells, in every order in which that and the answer to the entering can come. */
 @Timeout(60)
 class LineWatchesTest {
-    private static final Keys KEYS = Keys.of("mortise", "name");
+    private static final StoredLayout KEYS = StoredLayout.of("mortise", "name");
     private static final String OWN = KEYS.of("own");
 
     private final List<Watch> watches = new ArrayList<>();
@@ -196,7 +196,7 @@ class LineWatchesTest {
     void fewAreKeptForNobody() {
         Place busy = join();
         for (int i = 0; i < 100; i++) {
-            lines.join(Keys.of("mortise", "name-" + i), OWN).close();
+            lines.join(StoredLayout.of("mortise", "name-" + i), OWN).close();
         }
         assertThat(watches).hasSize(101);
         assertThat(watches.stream().filter(watch -> !watch.closed)).hasSize(16);

@@ -309,7 +309,7 @@ class ProofTest {
         final List<Boolean> looksHere = new ArrayList<>();
 
         private static String key(String owner) {
-            return Keys.of("mortise", "name").of(owner);
+            return StoredLayout.of("mortise", "name").of(owner);
         }
 
         long leaseOf(String owner) {
@@ -321,7 +321,7 @@ class ProofTest {
         }
 
         void put(String owner, long lease, long created, long length) {
-            line.put(key(owner), new Entry(key(owner), Keys.value(length), created, lease));
+            line.put(key(owner), new Entry(key(owner), StoredLayout.value(length), created, lease));
             seconds.put(lease, length);
         }
 
@@ -341,7 +341,7 @@ class ProofTest {
         }
 
         @Override
-        public Line enter(Keys keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+        public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
                 throws Trouble {
             String own = keys.of(owner);
             if (!seconds.containsKey(lease)) {
@@ -361,7 +361,7 @@ class ProofTest {
         }
 
         @Override
-        public Line look(Keys keys, String owner, long created, boolean here, Limit limit) {
+        public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit) {
             looksHere.add(here);
             if (onLook != null) {
                 Line seen = new Line(line.get(keys.of(owner)), false, before(keys.of(owner)), revision, term);
@@ -377,7 +377,7 @@ class ProofTest {
         }
 
         @Override
-        public Left leave(Keys keys, String owner, Limit limit) {
+        public Left leave(StoredLayout keys, String owner, Limit limit) {
             Entry oldest = first();
             Entry own = line.remove(keys.of(owner));
             return new Left(own, oldest, first(), term, false);
@@ -395,7 +395,7 @@ class ProofTest {
         }
 
         @Override
-        public Entry oldest(Keys keys, Limit limit) {
+        public Entry oldest(StoredLayout keys, Limit limit) {
             return first();
         }
 
@@ -462,7 +462,7 @@ class ProofTest {
         }
 
         @Override
-        public Watching watch(Keys keys, Departures to) {
+        public Watching watch(StoredLayout keys, Departures to) {
             if (onFollow == null) {
                 return null;
             }

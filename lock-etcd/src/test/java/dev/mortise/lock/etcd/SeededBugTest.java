@@ -46,7 +46,7 @@ class SeededBugTest {
                     return super.takesBack(lease, true);
                 }
             };
-            return new EtcdBackend(wire, Keys.PREFIX, context, pool).opened();
+            return new EtcdBackend(wire, StoredLayout.PREFIX, context, pool).opened();
         }
 
         @Override

@@ -281,7 +281,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
         Acquisition(Claim claim, Duration patience) {
             this.claim = claim;
             lease = Dialect.leaseMillis(dialect, claim);
-            name = Names.encode(claim.name());
+            name = StoredLayout.encode(claim.name());
             tried = "acquire " + name;
             key = dialect.key(name);
             patient = end(patience);
@@ -637,7 +637,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     }
 
     private void renewOne(Grant grant, long end, Map<Grant, Kept> answers, Map<Grant, Long> sinces) {
-        String name = Names.encode(grant.name());
+        String name = StoredLayout.encode(grant.name());
         Seat seat = seats.get(grant.claim());
         if (seat != null && uninterruptedly(() -> seat.turn.tryLock(left(end), TimeUnit.NANOSECONDS))) {
             try {
@@ -678,7 +678,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
 
     /** By who has the seat's turn. Sets its since if the claim is live. Throws if nothing is known of it. */
     private Kept renew(Seat seat, Object key, Grant grant, long end) {
-        String tried = "renew " + Names.encode(grant.name());
+        String tried = "renew " + StoredLayout.encode(grant.name());
         long lease = Math.max(1, grant.lease().toMillis());
         SQLException last = null;
         int silent = 0;
@@ -747,7 +747,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
 
     @Override
     public boolean release(Claim claim) {
-        String name = Names.encode(claim.name());
+        String name = StoredLayout.encode(claim.name());
         long end = callEnd();
         Seat seat = seats.get(claim);
         if (seat != null) {
@@ -835,7 +835,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        String encoded = Names.encode(Claim.requireName(name));
+        String encoded = StoredLayout.encode(Claim.requireName(name));
         String tried = "look at " + encoded;
         Row row = uninterrupted(tried, false, callEnd(), line -> Optional.ofNullable(look(line, tried, encoded)))
                 .orElse(null);

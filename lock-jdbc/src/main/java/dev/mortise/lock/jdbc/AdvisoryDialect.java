@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  */
 interface AdvisoryDialect extends Dialect {
 
-    /** The key of this name, as {@link Names} has it: the same in every client of this table, and for ever. */
+    /** The key of this name, as {@link StoredLayout} has it: the same in every client of this table, and for ever. */
     Object key(String name);
 
     /**

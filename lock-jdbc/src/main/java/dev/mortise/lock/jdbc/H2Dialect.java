@@ -459,7 +459,7 @@ final class H2Dialect extends ServerDialect {
         Object[] tokens = new Object[grants.size()];
         for (int i = 0; i < names.length; i++) {
             Grant grant = grants.get(i);
-            names[i] = Names.encode(grant.name());
+            names[i] = StoredLayout.encode(grant.name());
             owners[i] = grant.owner();
             tokens[i] = grant.token();
         }

@@ -75,7 +75,7 @@ public final class JdbcFence {
      */
     public void check(Connection transaction, String resource, long token) throws SQLException {
         Objects.requireNonNull(transaction, "transaction");
-        String name = Names.encode(Claim.requireName(resource));
+        String name = StoredLayout.encode(Claim.requireName(resource));
         if (token <= 0) {
             throw new IllegalArgumentException("token must be positive: " + token);
         }

@@ -127,8 +127,8 @@ public final class JdbcTransactionLock {
         String database = transaction.getMetaData().getDatabaseProductName();
         return switch (database) {
             case "PostgreSQL" -> postgres(transaction, name, end);
-            case "MariaDB" -> mariaDb(transaction, Names.encode(name), end);
-            case "H2" -> h2(transaction, Names.encode(name), end);
+            case "MariaDB" -> mariaDb(transaction, StoredLayout.encode(name), end);
+            case "H2" -> h2(transaction, StoredLayout.encode(name), end);
             case "SQLite" ->
                 throw new SQLFeatureNotSupportedException(
                         "JdbcTransactionLock is not for SQLite, which has one lock for"

@@ -606,7 +606,7 @@ class MariaDbDialect extends ServerDialect {
         StringBuilder json = new StringBuilder("[");
         for (Grant grant : grants) {
             json.append(json.length() > 1 ? ",[" : "[");
-            quote(json, Names.encode(grant.name()));
+            quote(json, StoredLayout.encode(grant.name()));
             quote(json.append(','), grant.owner());
             json.append(',').append(grant.token()).append(']');
         }

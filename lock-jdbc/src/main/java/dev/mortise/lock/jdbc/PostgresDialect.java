@@ -411,7 +411,7 @@ class PostgresDialect extends ServerDialect {
         Long[] tokens = new Long[grants.size()];
         for (int i = 0; i < names.length; i++) {
             Grant grant = grants.get(i);
-            names[i] = Names.encode(grant.name());
+            names[i] = StoredLayout.encode(grant.name());
             owners[i] = grant.owner();
             tokens[i] = grant.token();
         }

@@ -438,7 +438,7 @@ final class SqliteDialect implements Dialect {
         Object[] parameters = new Object[3 * size];
         for (int i = 0; i < size; i++) {
             Grant grant = grants.get(Math.min(i, grants.size() - 1));
-            parameters[3 * i] = Names.encode(grant.name());
+            parameters[3 * i] = StoredLayout.encode(grant.name());
             parameters[3 * i + 1] = grant.owner();
             parameters[3 * i + 2] = grant.token();
         }

@@ -159,7 +159,7 @@ final class TableBackend implements LockBackend, ServerVersions {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long lease = Dialect.leaseMillis(dialect, claim);
-        String name = Names.encode(claim.name());
+        String name = StoredLayout.encode(claim.name());
         String tried = "acquire " + name;
         Wait wait = new Wait(acquires, end(patience, context.callTimeout()), true);
         if (Thread.interrupted()) {
@@ -233,7 +233,7 @@ final class TableBackend implements LockBackend, ServerVersions {
     @Override
     public Renewal renew(Collection<Grant> grants) {
         Map<String, Grant> asked = new LinkedHashMap<>();
-        grants.forEach(grant -> asked.put(key(Names.encode(grant.name()), grant.owner(), grant.token()), grant));
+        grants.forEach(grant -> asked.put(key(StoredLayout.encode(grant.name()), grant.owner(), grant.token()), grant));
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         List<String> keys = new ArrayList<>(asked.keySet());
@@ -333,7 +333,7 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     @Override
     public boolean release(Claim claim) {
-        String name = Names.encode(claim.name());
+        String name = StoredLayout.encode(claim.name());
         boolean live =
                 uninterrupted("release " + name, Effect.WRITE, (db, since) -> dialect.release(db, name, claim.owner()));
         if (live) {
@@ -348,7 +348,7 @@ final class TableBackend implements LockBackend, ServerVersions {
             throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
         }
         long lease = Dialect.leaseMillis(dialect, heir);
-        String name = Names.encode(heir.name());
+        String name = StoredLayout.encode(heir.name());
         String tried = "adopt " + name;
         long end = end(context.callTimeout());
         Optional<Grant> grant = uninterrupted(
@@ -377,7 +377,7 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        String encoded = Names.encode(Claim.requireName(name));
+        String encoded = StoredLayout.encode(Claim.requireName(name));
         Row row = uninterruptedLook("look at " + encoded, encoded, end(context.callTimeout()));
         return row != null && row.live()
                 ? Optional.of(Holder.of(String.valueOf(row.owner), row.token, Duration.ofMillis(row.rest)))

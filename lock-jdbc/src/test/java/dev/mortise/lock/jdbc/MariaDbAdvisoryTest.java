@@ -75,7 +75,7 @@ class MariaDbAdvisoryTest {
     // ---- The server's side
 
     private String key(String name) {
-        return MariaDbAdvisory.key(store.database, Names.encode(name));
+        return MariaDbAdvisory.key(store.database, StoredLayout.encode(name));
     }
 
     /** The session that has the name's key; 0 if none has. Seen over another connection. */

@@ -70,7 +70,7 @@ class PostgresAdvisoryTest {
     // ---- The server's side ---------------------------------------------------------------------------------------
 
     private long key(String name) {
-        return AdvisoryDialect.hash(store.schema, Names.encode(name));
+        return AdvisoryDialect.hash(store.schema, StoredLayout.encode(name));
     }
 
     private String locks(String name, boolean granted) {

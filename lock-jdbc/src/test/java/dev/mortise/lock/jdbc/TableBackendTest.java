@@ -379,7 +379,7 @@ class TableBackendTest {
                 Claim claim = claim("n " + i, Duration.ofSeconds(60 + i));
                 try (Statement statement = connection.createStatement()) {
                     statement.execute(
-                            "INSERT INTO mortise_lock VALUES ('" + Names.encode("n " + i) + "', 1, 'table', 7, '"
+                            "INSERT INTO mortise_lock VALUES ('" + StoredLayout.encode("n " + i) + "', 1, 'table', 7, '"
                                     + claim.owner() + "', " + (60 + i) * 1000L + ", "
                                     + (i % 3 == 0 ? 1 : System.currentTimeMillis() + 60_000) + ")");
                 }

@@ -206,7 +206,7 @@ abstract class TestStore implements AutoCloseable {
 
     /** Ends the lease now, as a step of the clock or an administrator would. */
     void expire(String name) throws SQLException {
-        change("UPDATE mortise_lock SET until_ms = 1 WHERE name = ?", Names.encode(name));
+        change("UPDATE mortise_lock SET until_ms = 1 WHERE name = ?", StoredLayout.encode(name));
     }
 
     interface Observer {

@@ -323,7 +323,7 @@ final class Layouts {
         }
 
         private AtomicReferenceArray<@Nullable HostAndPort> read(HostAndPort from, List<?> ranges) {
-            AtomicReferenceArray<@Nullable HostAndPort> all = new AtomicReferenceArray<>(Keys.SLOTS);
+            AtomicReferenceArray<@Nullable HostAndPort> all = new AtomicReferenceArray<>(StoredLayout.SLOTS);
             Set<HostAndPort> found = new LinkedHashSet<>();
             for (Object each : ranges) {
                 List<?> range = (List<?>) each;
@@ -363,7 +363,7 @@ final class Layouts {
             AtomicReferenceArray<@Nullable HostAndPort> now = slots;
             suspect = failed;
             if (now != null) {
-                for (int i = 0; i < Keys.SLOTS; i++) {
+                for (int i = 0; i < StoredLayout.SLOTS; i++) {
                     HostAndPort at = now.get(i);
                     if (failed.equals(at)) {
                         now.compareAndSet(i, at, null);

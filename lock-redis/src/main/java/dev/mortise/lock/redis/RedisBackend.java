@@ -204,7 +204,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         return store;
     }
 
-    private int slot(Keys keys) {
+    private int slot(StoredLayout keys) {
         return slotted ? keys.slot() : 0;
     }
 
@@ -213,7 +213,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long lease = leaseMillis(claim);
-        Keys keys = Keys.of(prefix, claim.name());
+        StoredLayout keys = StoredLayout.of(prefix, claim.name());
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
@@ -304,7 +304,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
      * This client hears of its own release before anybody else does, and would get the lock again and again while the others
      * are still on their way. Without patience nobody waits.
      */
-    private void letOthersFirst(Keys keys, long end) throws InterruptedException {
+    private void letOthersFirst(StoredLayout keys, long end) throws InterruptedException {
         Long until = othersFirst.isEmpty() ? null : othersFirst.remove(keys.channel());
         if (until != null) {
             long left = Math.min(until, end) - System.nanoTime();
@@ -316,13 +316,13 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     /** For tests. */
     boolean letsOthersFirst(String name) {
-        return othersFirst.containsKey(Keys.of(prefix, name).channel());
+        return othersFirst.containsKey(StoredLayout.of(prefix, name).channel());
     }
 
     /**
      * @param ended what a release said
      */
-    private void noteWhoWaits(Keys keys, long ended) {
+    private void noteWhoWaits(StoredLayout keys, long ended) {
         boolean others = ended < 0 || (ended > 1 && ended - 1 > (hints.hears(keys.channel()) ? 1 : 0));
         if (others) {
             long now = System.nanoTime();
@@ -342,12 +342,12 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** Whether other clients waited for it lately, as far as this one was told by its own releases. */
-    private boolean othersWait(Keys keys) {
+    private boolean othersWait(StoredLayout keys) {
         Long until = othersLately.isEmpty() ? null : othersLately.get(keys.channel());
         return until != null && until - System.nanoTime() > 0;
     }
 
-    private void requireOpen(Keys keys, Claim claim, boolean inLine) {
+    private void requireOpen(StoredLayout keys, Claim claim, boolean inLine) {
         if (hints.isClosed()) {
             boolean left = !inLine || leaves(claim);
             throw new LockStoreException(
@@ -365,7 +365,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
      */
     private Object tryOnce(
             Claim claim,
-            Keys keys,
+            StoredLayout keys,
             long lease,
             Subscriber.@Nullable Place place,
             @Nullable String wants,
@@ -428,7 +428,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** Over the connection of the acquire. If that fails it is the caller's: it releases after every exception. */
-    private void giveBack(Link link, Wait wait, Keys keys, Claim claim) {
+    private void giveBack(Link link, Wait wait, StoredLayout keys, Claim claim) {
         try {
             Object unused = released(link, wait, keys, claim.owner());
         } catch (JedisException e) {
@@ -436,7 +436,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void requireReplicas(Link link, Wait wait, Keys keys, Claim claim, String what) throws Trouble {
+    private void requireReplicas(Link link, Wait wait, StoredLayout keys, Claim claim, String what) throws Trouble {
         if (replicas == 0) {
             return;
         }
@@ -512,7 +512,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
             Map<HostAndPort, List<Asked>> groups = new LinkedHashMap<>();
             Trouble failure = null;
             for (Grant grant : grants) {
-                Keys keys = Keys.of(prefix, grant.name());
+                StoredLayout keys = StoredLayout.of(prefix, grant.name());
                 int slot = slot(keys);
                 try {
                     groups.computeIfAbsent(servers.locate(slot, wait), at -> new ArrayList<>())
@@ -563,7 +563,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private record Asked(Grant grant, Keys keys, int slot) {}
+    private record Asked(Grant grant, StoredLayout keys, int slot) {}
 
     /** What the servers said, in whatever order they said it. For any thread. */
     private static final class Answers {
@@ -737,7 +737,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     @Override
     public boolean release(Claim claim) {
-        Keys keys = Keys.of(prefix, claim.name());
+        StoredLayout keys = StoredLayout.of(prefix, claim.name());
         Object answer =
                 uninterrupted("release " + keys, keys, (link, wait) -> released(link, wait, keys, claim.owner()));
         if (!unanswered.isEmpty()) {
@@ -752,7 +752,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
      */
     @Override
     public boolean release(Claim claim, Claim next, Consumer<Attempt> passed) {
-        Keys keys = Keys.of(prefix, claim.name());
+        StoredLayout keys = StoredLayout.of(prefix, claim.name());
         if (replicas > 0 || othersWait(keys) || next.lease().compareTo(GUARANTEES.longestLease()) > 0) {
             return release(claim);
         }
@@ -794,7 +794,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }));
     }
 
-    private boolean noted(Keys keys, Object answer) {
+    private boolean noted(StoredLayout keys, Object answer) {
         if (answer instanceof byte[] error) {
             tellOfSilence(text(error));
             return true;
@@ -810,7 +810,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
      *
      * @return a number, or text: what the script says
      */
-    private Object released(Link link, Wait wait, Keys keys, String owner) {
+    private Object released(Link link, Wait wait, StoredLayout keys, String owner) {
         List<String> names = releaseKeys(keys, owner);
         List<String> words = releaseWords(keys, owner);
         Object told = null;
@@ -828,17 +828,17 @@ final class RedisBackend implements LockBackend, ServerVersions {
         return told instanceof byte[] ? told : (Long) told;
     }
 
-    private static List<String> releaseKeys(Keys keys, String owner) {
+    private static List<String> releaseKeys(StoredLayout keys, String owner) {
         return List.of(keys.lock(), keys.released(owner), keys.fence());
     }
 
-    private List<String> releaseWords(Keys keys, String owner) {
+    private List<String> releaseWords(StoredLayout keys, String owner) {
         return !unanswered.isEmpty() && unanswered.containsKey(owner)
                 ? List.of(owner, keys.channel(), "late")
                 : List.of(owner, keys.channel());
     }
 
-    private static List<String> acquireKeys(Keys keys, String owner) {
+    private static List<String> acquireKeys(StoredLayout keys, String owner) {
         return List.of(keys.lock(), keys.fence(), keys.released(owner));
     }
 
@@ -876,7 +876,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
             throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
         }
         long lease = leaseMillis(heir);
-        Keys keys = Keys.of(prefix, heir.name());
+        StoredLayout keys = StoredLayout.of(prefix, heir.name());
         String tried = "adopt " + keys;
         return uninterrupted(tried, keys, (link, wait) -> {
             long since = context.nanoTime();
@@ -903,7 +903,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        Keys keys = Keys.of(prefix, Claim.requireName(name));
+        StoredLayout keys = StoredLayout.of(prefix, Claim.requireName(name));
         return uninterrupted("look at " + keys, keys, (link, wait) -> {
             List<?> answer = (List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of());
             if (answer.size() == 2) {
@@ -919,7 +919,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** An interrupt neither shortens nor fails it; the thread finds itself interrupted afterwards. */
-    private <T> T uninterrupted(String tried, Keys keys, Servers.Exchange<T> exchange) {
+    private <T> T uninterrupted(String tried, StoredLayout keys, Servers.Exchange<T> exchange) {
         try (Wait wait = Wait.uninterruptible(context.callTimeout())) {
             return servers.call(Servers.Lane.OTHERS, slot(keys), wait, exchange);
         } catch (Trouble e) {

@@ -50,7 +50,7 @@ public final class RedisLocks {
      * @see #over(UnifiedJedis, String, BackendContext)
      */
     public static LockBackend over(UnifiedJedis client) {
-        return over(client, Keys.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return over(client, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
     }
 
     /**
@@ -97,7 +97,7 @@ public final class RedisLocks {
     }
 
     private static LockBackend open(Borrowed source, boolean slotted, String prefix, BackendContext context) {
-        String checked = Keys.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
+        String checked = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
         Servers servers = new Servers(source, source, context.callTimeout());
         String store = "Redis by the application's Jedis client";
         return new RedisBackend(store, checked, 0, slotted, servers, context).probed(new Probe(store, 0, slotted));

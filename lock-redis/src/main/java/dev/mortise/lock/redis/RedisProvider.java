@@ -23,7 +23,7 @@ public final class RedisProvider implements BackendProvider {
     private static final String CLUSTER = "redis+cluster";
 
     private static final Option<String> PREFIX = Option.text(
-            "prefix", Keys.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
+            "prefix", StoredLayout.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
 
     private static final Option<Integer> REPLICAS = Option.number(
             "replicas", 0, 0, 100, "How many replicas must have a grant before it counts; the narrower the window.");
@@ -71,7 +71,7 @@ public final class RedisProvider implements BackendProvider {
         }
         boolean sentinel = uri.scheme().equals(SENTINEL);
         boolean cluster = uri.scheme().equals(CLUSTER);
-        String prefix = Keys.requirePrefix(uri.get(PREFIX));
+        String prefix = StoredLayout.requirePrefix(uri.get(PREFIX));
         int replicas = uri.get(REPLICAS);
         List<HostAndPort> hosts = hosts(uri, sentinel ? 26379 : 6379, sentinel || cluster);
         boolean secure = uri.scheme().equals(SECURE) || uri.get(TLS);

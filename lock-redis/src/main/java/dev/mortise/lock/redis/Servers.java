@@ -318,7 +318,7 @@ final class Servers implements AutoCloseable {
      */
     Link openForHints(Wait wait) throws Trouble, InterruptedException {
         HostAndPort any = another(null);
-        HostAndPort first = any == null ? locate(ThreadLocalRandom.current().nextInt(Keys.SLOTS), wait) : any;
+        HostAndPort first = any == null ? locate(ThreadLocalRandom.current().nextInt(StoredLayout.SLOTS), wait) : any;
         HostAndPort second = another(first);
         if (second == null) {
             return open(first, wait);
@@ -340,7 +340,7 @@ final class Servers implements AutoCloseable {
     /** One that is known, not this one; null if a few guesses do not find any. */
     private @Nullable HostAndPort another(@Nullable HostAndPort not) {
         for (int i = 0; i < 64; i++) {
-            HostAndPort at = layout.known(ThreadLocalRandom.current().nextInt(Keys.SLOTS));
+            HostAndPort at = layout.known(ThreadLocalRandom.current().nextInt(StoredLayout.SLOTS));
             if (at != null && !at.equals(not)) {
                 return at;
             }

@@ -236,7 +236,9 @@ class AttackTest {
             // Nothing is stuck, and every key that is left ends.
             await().untilAsserted(() -> {
                 for (String name : NAMES) {
-                    assertThat(server.ask("EXISTS", Keys.of(Keys.PREFIX, name).lock()))
+                    assertThat(server.ask(
+                                    "EXISTS",
+                                    StoredLayout.of(StoredLayout.PREFIX, name).lock()))
                             .isEqualTo(0L);
                 }
             });

@@ -139,7 +139,8 @@ class ClusterTest {
             for (int i = 0; i < 3; i++) {
                 // Who listens at another server is not counted, so that nobody is given a lock unasked.
                 RedisServer master = cluster.masters.get(i);
-                String key = Keys.of(Keys.PREFIX, cluster.name(i, 0)).lock();
+                String key =
+                        StoredLayout.of(StoredLayout.PREFIX, cluster.name(i, 0)).lock();
                 await().until(() -> String.valueOf(master.ask("GET", key)).endsWith(":30000:0"));
                 assertThat(backend.release(held.get(i).claim())).isTrue();
                 // Long before the lease would have ended.
@@ -150,7 +151,7 @@ class ClusterTest {
     }
 
     private static void slot(RedisServer at, String name, String state, RedisServer node) {
-        String slot = String.valueOf(Keys.of(Keys.PREFIX, name).slot());
+        String slot = String.valueOf(StoredLayout.of(StoredLayout.PREFIX, name).slot());
         if (node == null) {
             at.ask("CLUSTER", "SETSLOT", slot, state);
         } else {
@@ -165,7 +166,7 @@ class ClusterTest {
     }
 
     private static void moveKeys(String name, RedisServer from, RedisServer to) {
-        String slot = String.valueOf(Keys.of(Keys.PREFIX, name).slot());
+        String slot = String.valueOf(StoredLayout.of(StoredLayout.PREFIX, name).slot());
         for (Object key : (List<?>) from.ask("CLUSTER", "GETKEYSINSLOT", slot, "100")) {
             from.ask("MIGRATE", "127.0.0.1", String.valueOf(to.port()), (String) key, "0", "5000");
         }
@@ -218,7 +219,9 @@ class ClusterTest {
             assertThat(backend.release(held.claim())).isTrue();
             Grant next = acquire(name);
             assertThat(next.token()).isGreaterThan(held.token());
-            assertThat(to.ask("EXISTS", Keys.of(Keys.PREFIX, name).lock())).isEqualTo(1L);
+            assertThat(to.ask(
+                            "EXISTS", StoredLayout.of(StoredLayout.PREFIX, name).lock()))
+                    .isEqualTo(1L);
             assertThat(backend.release(next.claim())).isTrue();
         } finally {
             moveBack(name, to, from);
@@ -496,8 +499,8 @@ class ClusterTest {
                         Set.of(seed), DefaultJedisClientConfig.builder().build())) {
             for (int own = 0; own < 2; own++) {
                 try (LockBackend over = own == 0
-                        ? RedisLocks.over(client, Keys.PREFIX, context)
-                        : RedisLocks.over(provider, Keys.PREFIX, context)) {
+                        ? RedisLocks.over(client, StoredLayout.PREFIX, context)
+                        : RedisLocks.over(provider, StoredLayout.PREFIX, context)) {
                     for (int i = 0; i < 3; i++) {
                         Grant held = acquire(cluster.name(i, 0));
                         CompletableFuture<Attempt> wait = RedisStore.waiting(over, held.name());

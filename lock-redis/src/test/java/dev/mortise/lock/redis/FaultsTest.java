@@ -71,7 +71,9 @@ class FaultsTest {
     }
 
     private boolean isHeld(String name) {
-        return store.server.ask("EXISTS", Keys.of(Keys.PREFIX, name).lock()).equals(1L);
+        return store.server
+                .ask("EXISTS", StoredLayout.of(StoredLayout.PREFIX, name).lock())
+                .equals(1L);
     }
 
     private long runs() {

@@ -59,7 +59,7 @@ class OwnClientTest {
     }
 
     private static LockBackend over(RedisClient client) {
-        return RedisLocks.over(client, Keys.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return RedisLocks.over(client, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
     }
 
     private static Claim claim(String name) {
@@ -122,7 +122,7 @@ class OwnClientTest {
                 public void close() {}
             };
             try (LockBackend backend =
-                    RedisLocks.over(provider, Keys.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
+                    RedisLocks.over(provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
                 int permits = slow.drainPermits();
                 for (int i = 0; i < 3; i++) {
                     assertThatThrownBy(() -> backend.acquire(claim("a"), Duration.ZERO))
@@ -166,7 +166,7 @@ class OwnClientTest {
                 public void close() {}
             };
             try (LockBackend backend =
-                    RedisLocks.over(provider, Keys.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
+                    RedisLocks.over(provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
                 borrowed.set(0);
                 LockStoreException e = catchThrowableOfType(
                         LockStoreException.class, () -> backend.acquire(claim("a"), Duration.ZERO));

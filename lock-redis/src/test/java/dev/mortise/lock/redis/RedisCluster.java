@@ -47,8 +47,8 @@ public final class RedisCluster implements Store {
                 masters.add(faults == null ? node(settings) : faults.node());
             }
             for (int i = 0; i < MASTERS; i++) {
-                int from = Keys.SLOTS * i / MASTERS;
-                int to = Keys.SLOTS * (i + 1) / MASTERS - 1;
+                int from = StoredLayout.SLOTS * i / MASTERS;
+                int to = StoredLayout.SLOTS * (i + 1) / MASTERS - 1;
                 masters.get(i).ask("CLUSTER", "ADDSLOTSRANGE", String.valueOf(from), String.valueOf(to));
                 // Without this two of them may choose the same one.
                 masters.get(i).ask("CLUSTER", "SET-CONFIG-EPOCH", String.valueOf(i + 1));
@@ -110,7 +110,7 @@ public final class RedisCluster implements Store {
     private static boolean isWell(RedisServer node) {
         String info = (String) node.ask("CLUSTER", "INFO");
         return info.contains("cluster_state:ok")
-                && info.contains("cluster_slots_ok:" + Keys.SLOTS)
+                && info.contains("cluster_slots_ok:" + StoredLayout.SLOTS)
                 && ((List<?>) node.ask("CLUSTER", "SLOTS")).size() == MASTERS;
     }
 
@@ -145,9 +145,9 @@ public final class RedisCluster implements Store {
 
     /** The one that keeps this name, as long as no slots have been moved. */
     RedisServer of(String name) {
-        int slot = Keys.of(Keys.PREFIX, name).slot();
+        int slot = StoredLayout.of(StoredLayout.PREFIX, name).slot();
         for (int i = 0; i < MASTERS; i++) {
-            if (slot < Keys.SLOTS * (i + 1) / MASTERS) {
+            if (slot < StoredLayout.SLOTS * (i + 1) / MASTERS) {
                 return masters.get(i);
             }
         }
@@ -192,7 +192,7 @@ public final class RedisCluster implements Store {
 
     @Override
     public void evict(String name) {
-        of(name).ask("DEL", Keys.of(Keys.PREFIX, name).lock());
+        of(name).ask("DEL", StoredLayout.of(StoredLayout.PREFIX, name).lock());
     }
 
     /** What befalls all servers: those of one name would be few. */

@@ -23,6 +23,6 @@ class RedisOverJedisTckTest extends StoreTck {
                 .hostAndPort("127.0.0.1", store.network.port())
                 .build();
         onClose.accept(client::close);
-        return RedisLocks.over(client, Keys.PREFIX, context);
+        return RedisLocks.over(client, StoredLayout.PREFIX, context);
     }
 }

@@ -149,7 +149,7 @@ public final class RedisSentinels implements Store {
 
     @Override
     public void evict(String name) {
-        master().ask("DEL", Keys.of(Keys.PREFIX, name).lock());
+        master().ask("DEL", StoredLayout.of(StoredLayout.PREFIX, name).lock());
     }
 
     /** What befalls the two servers, of which each may be the master. */

@@ -90,7 +90,7 @@ final class RedisStore implements Store {
 
     @Override
     public void evict(String name) {
-        server.ask("DEL", Keys.of(Keys.PREFIX, name).lock());
+        server.ask("DEL", StoredLayout.of(StoredLayout.PREFIX, name).lock());
     }
 
     @Override

@@ -249,7 +249,9 @@ class RightsTest {
             try (LockBackend backend = least()) {
                 refused(() -> acquire(backend, "a"), "acquire a", "NOPERM", command);
             }
-            assertThat(server.ask("EXISTS", Keys.of(Keys.PREFIX, "a").lock())).isEqualTo(0L);
+            assertThat(server.ask(
+                            "EXISTS", StoredLayout.of(StoredLayout.PREFIX, "a").lock()))
+                    .isEqualTo(0L);
         }
     }
 
@@ -287,7 +289,9 @@ class RightsTest {
             assertThat(e).isNotNull();
             assertThat(e.getMessage()).contains("NOPERM", "wait", "given back");
             assertThat(e.mayHaveTakenEffect()).isFalse();
-            assertThat(server.ask("EXISTS", Keys.of(Keys.PREFIX, "a").lock())).isEqualTo(0L);
+            assertThat(server.ask(
+                            "EXISTS", StoredLayout.of(StoredLayout.PREFIX, "a").lock()))
+                    .isEqualTo(0L);
         }
     }
 
@@ -351,7 +355,7 @@ class RightsTest {
             try (LockBackend backend = least()) {
                 for (int i = 0; i < 3; i++) {
                     Grant held = acquire(backend, "a");
-                    String key = Keys.of(Keys.PREFIX, "a").lock();
+                    String key = StoredLayout.of(StoredLayout.PREFIX, "a").lock();
                     String gone = "\nsomebody 00000000:1:30000:1";
                     server.ask("SET", key, server.ask("GET", key) + gone, "KEEPTTL");
                     assertThat(backend.release(held.claim())).isTrue();

@@ -70,8 +70,8 @@ class ScriptsTest {
         return backend.acquire(claim, Duration.ZERO).grant().orElseThrow();
     }
 
-    private static Keys keys(String name) {
-        return Keys.of(Keys.PREFIX, name);
+    private static StoredLayout keys(String name) {
+        return StoredLayout.of(StoredLayout.PREFIX, name);
     }
 
     private static long ttl(String key) {
@@ -153,7 +153,7 @@ class ScriptsTest {
         backend.renew(List.of(heir));
         @SuppressWarnings("unchecked")
         List<String> all = (List<String>) store.server.ask("KEYS", "*");
-        Keys keys = keys("{a}b%ä");
+        StoredLayout keys = keys("{a}b%ä");
         assertThat(all).containsExactlyInAnyOrder(keys.lock(), keys.fence(), keys.released(never.owner()));
         assertThat(ttl(keys.lock())).isBetween(1L, 30_001L);
         assertThat(ttl(keys.fence())).isBetween(86_000_000L, 86_400_000L);
@@ -333,7 +333,7 @@ class ScriptsTest {
         }
         assertThat(store.server.ask("DBSIZE")).isEqualTo(2L * names.size());
         for (String name : names) {
-            Keys keys = keys(name);
+            StoredLayout keys = keys(name);
             String tag = keys.lock()
                     .substring(keys.lock().indexOf('{') + 1, keys.lock().indexOf('}'));
             assertThat(tag).isNotEmpty();

@@ -51,7 +51,7 @@ class SeededBugTest {
                         @Override
                         public void close() {}
                     },
-                    Keys.PREFIX,
+                    StoredLayout.PREFIX,
                     BackendContext.of(System::nanoTime, callTimeout));
         }
 

@@ -135,7 +135,9 @@ class SentinelTest {
                                 .collect(Collectors.toSet()),
                         DefaultJedisClientConfig.builder().build());
                 LockClient over = LockClient.builder(RedisLocks.over(
-                                provider, Keys.PREFIX, BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)))
+                                provider,
+                                StoredLayout.PREFIX,
+                                BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)))
                         .build()) {
             Grant held = acquire(backend, "held");
             tokens.add(held.token());
@@ -166,7 +168,7 @@ class SentinelTest {
             if (!ended) {
                 assertThat((List<?>) next.ask("PUBSUB", "CHANNELS"))
                         .asInstanceOf(org.assertj.core.api.InstanceOfAssertFactories.LIST)
-                        .contains(Keys.of(Keys.PREFIX, "held").channel());
+                        .contains(StoredLayout.of(StoredLayout.PREFIX, "held").channel());
             }
             backend.release(held.claim());
             Grant after = ended
@@ -221,7 +223,7 @@ class SentinelTest {
                     RedisStore.CALL_TIMEOUT);
             try (RedisBackend backend = new RedisBackend(
                     "test",
-                    Keys.PREFIX,
+                    StoredLayout.PREFIX,
                     0,
                     false,
                     servers,
@@ -243,7 +245,9 @@ class SentinelTest {
                     assertThat(backend.renew(held.subList(0, 1)).live()).hasSize(1);
                     Grant now = acquire(backend, "new-" + i);
                     assertThat(next.ask(
-                                    "EXISTS", Keys.of(Keys.PREFIX, now.name()).lock()))
+                                    "EXISTS",
+                                    StoredLayout.of(StoredLayout.PREFIX, now.name())
+                                            .lock()))
                             .isEqualTo(1L);
                     await().atMost(Duration.ofSeconds(30))
                             .until(() -> "up".equals(old.info("replication").get("master_link_status")));
@@ -277,7 +281,7 @@ class SentinelTest {
                     RedisStore.CALL_TIMEOUT);
             try (RedisBackend backend = new RedisBackend(
                     "test",
-                    Keys.PREFIX,
+                    StoredLayout.PREFIX,
                     0,
                     false,
                     servers,

@@ -117,7 +117,8 @@ class SurvivalTest {
             backToBack(replica);
             Grant first = acquire(before);
             before.release(first.claim());
-            await().until(() -> replica.ask("GET", Keys.of(Keys.PREFIX, "a").fence()) != null);
+            await().until(() ->
+                    replica.ask("GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()) != null);
             // From here on the replica hears nothing.
             link.replies(TcpProxy.Mode.DROP);
             Grant second = acquire(before);
@@ -153,7 +154,7 @@ class SurvivalTest {
             try (RedisBackend backend =
                     RedisStore.connect(master.port(), Duration.ofSeconds(1), Map.of("replicas", "1"))) {
                 Grant grant = acquire(backend);
-                String lock = Keys.of(Keys.PREFIX, "a").lock();
+                String lock = StoredLayout.of(StoredLayout.PREFIX, "a").lock();
                 assertThat(replica.ask("GET", lock)).isNotNull();
                 assertThat(backend.renew(List.of(grant)).live()).hasSize(1);
                 Grant heir = backend.adopt(grant, ScriptsTest.claim("a")).orElseThrow();

@@ -219,7 +219,7 @@ class TlsTest {
                 "yes",
                 "--cluster-port",
                 String.valueOf(Ports.free()))) {
-            node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(Keys.SLOTS - 1));
+            node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(StoredLayout.SLOTS - 1));
             org.awaitility.Awaitility.await()
                     .until(() -> ((String) node.ask("CLUSTER", "INFO")).contains("cluster_state:ok"));
             String uri = "redis+cluster://localhost:" + own;

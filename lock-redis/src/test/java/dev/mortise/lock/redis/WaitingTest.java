@@ -244,7 +244,8 @@ class WaitingTest {
         }
         Grant other = hold("b");
         Future<Attempt> again = wait("b", LONG);
-        await().until(() -> channels().contains(Keys.of(Keys.PREFIX, "b").channel()));
+        await().until(() ->
+                channels().contains(StoredLayout.of(StoredLayout.PREFIX, "b").channel()));
         holder.release(other.claim());
         granted(again);
     }
@@ -256,7 +257,8 @@ class WaitingTest {
             String name = "k-" + i;
             Grant held = hold(name);
             Future<Attempt> wait = wait(name, LONG);
-            await().until(() -> channels().contains(Keys.of(Keys.PREFIX, name).channel()));
+            await().until(() -> channels()
+                    .contains(StoredLayout.of(StoredLayout.PREFIX, name).channel()));
             store.server.ask("CLIENT", "KILL", "TYPE", "pubsub");
             holder.release(held.claim());
             granted(wait);
@@ -397,7 +399,7 @@ class WaitingTest {
     }
 
     private static String key(String name) {
-        return Keys.of(Keys.PREFIX, name).lock();
+        return StoredLayout.of(StoredLayout.PREFIX, name).lock();
     }
 
     /** Who stands in line for it: {@code owner client:question:lease:since}. */
@@ -435,7 +437,9 @@ class WaitingTest {
         assertThat(next.token()).isGreaterThan(held.token());
         assertThat(next.since()).isBetween(asked, System.nanoTime());
         assertThat(store.server.ask("GET", key("a"))).isEqualTo("1:30000:" + next.token() + ":" + next.owner());
-        assertThat(store.server.ask("GET", Keys.of(Keys.PREFIX, "a").fence())).isEqualTo("1:" + next.token());
+        assertThat(store.server.ask(
+                        "GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()))
+                .isEqualTo("1:" + next.token());
         assertThat((Long) store.server.ask("PTTL", key("a"))).isBetween(25_000L, 30_001L);
         assertThat(waiter.renew(List.of(next)).live()).hasSize(1);
         assertThat(commandsOf(() -> waiter.release(next.claim())))
@@ -663,7 +667,7 @@ class WaitingTest {
         await().until(() -> line("a").size() == 2);
         assertThat(holder.release(claim)).isFalse();
         assertThat(line("a")).hasSize(1).noneMatch(each -> each.startsWith(claim.owner()));
-        store.server.ask("PUBLISH", Keys.of(Keys.PREFIX, "a").channel(), "");
+        store.server.ask("PUBLISH", StoredLayout.of(StoredLayout.PREFIX, "a").channel(), "");
         assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS)).hasMessageContaining("released before");
         assertThat(line("a")).hasSize(1);
         assertThat(holder.release(held.claim())).isTrue();
@@ -694,7 +698,7 @@ class WaitingTest {
         Future<Attempt> wait = wait(() -> claim, LONG);
         await().until(() -> line("a").size() == 1);
         store.network.requests(TcpProxy.Mode.DROP);
-        store.server.ask("PUBLISH", Keys.of(Keys.PREFIX, "a").channel(), "");
+        store.server.ask("PUBLISH", StoredLayout.of(StoredLayout.PREFIX, "a").channel(), "");
         assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS))
                 .hasCauseInstanceOf(LockStoreException.class)
                 .satisfies(e -> assertThat(((LockStoreException) e.getCause()).mayHaveTakenEffect())
@@ -764,7 +768,9 @@ class WaitingTest {
             assertThat(holder.release(next.claim())).isTrue();
         }
         for (int i = 0; i < 60; i++) {
-            assertThat(store.server.ask("GET", Keys.of(Keys.PREFIX, "i-" + i).lock()))
+            assertThat(store.server.ask(
+                            "GET",
+                            StoredLayout.of(StoredLayout.PREFIX, "i-" + i).lock()))
                     .isNull();
         }
     }

@@ -1,6 +1,5 @@
 package dev.mortise.lock.redlock;
 
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -11,13 +10,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 
 /** A server behind a {@link Wire}: puts calls into keys and arguments of the scripts, and reads their answers. */
 final class RedisNode implements Node {
-    private static final String META = "mortise:redlock";
-    private static final String LOCK = META + ":lock:";
-    private static final String FENCE = META + ":fence:";
 
     /** Claims renewed by one script, which keeps its server busy for about a millisecond. */
     private static final int BATCH = 1000;
@@ -68,18 +63,18 @@ final class RedisNode implements Node {
 
     @Override
     public CompletableFuture<Vote> propose(Proposal p) {
-        String name = encode(p.name());
+
         proposing.put(p.owner(), true);
         CompletableFuture<Vote> vote = call(
                 Script.PROPOSE,
-                List.of(META, LOCK + name, FENCE + name),
+                List.of(StoredLayout.META, StoredLayout.lock(p.name()), StoredLayout.fence(p.name())),
                 List.of(
                         p.owner(),
                         String.valueOf(p.token()),
                         String.valueOf(p.leaseMillis()),
                         p.again() ? "1" : "0",
                         String.valueOf(p.aheadMicros()),
-                        stored(p.terms())),
+                        StoredLayout.stored(p.terms())),
                 () -> Boolean.TRUE.equals(proposing.get(p.owner())),
                 a -> {
                     Answer answer = Answer.valueOf(text(a, 2));
@@ -88,7 +83,7 @@ final class RedisNode implements Node {
                             answer,
                             Long.parseLong(text(a, 3)),
                             number(a, 4),
-                            answer == Answer.OTHER_TERMS ? shown(detail) : detail);
+                            answer == Answer.OTHER_TERMS ? StoredLayout.shown(detail) : detail);
                 });
         return vote.whenComplete((v, failure) -> proposing.remove(p.owner()));
     }
@@ -98,7 +93,11 @@ final class RedisNode implements Node {
         // A proposal of this owner that the server did not know the script for is not sent once more, behind this.
         proposing.computeIfPresent(owner, (o, still) -> false);
         return call(
-                Script.RELEASE, List.of(META, LOCK + encode(name)), List.of(owner), () -> true, a -> number(a, 2) == 1);
+                Script.RELEASE,
+                List.of(StoredLayout.META, StoredLayout.lock(name)),
+                List.of(owner),
+                () -> true,
+                a -> number(a, 2) == 1);
     }
 
     @Override
@@ -127,9 +126,9 @@ final class RedisNode implements Node {
     private CompletableFuture<Renewed> renewSome(List<Kept> kept) {
         List<String> keys = new ArrayList<>(kept.size() + 1);
         List<String> arguments = new ArrayList<>(2 * kept.size());
-        keys.add(META);
+        keys.add(StoredLayout.META);
         for (Kept each : kept) {
-            keys.add(LOCK + encode(each.name()));
+            keys.add(StoredLayout.lock(each.name()));
             arguments.add(each.owner() + " " + each.token());
             arguments.add(String.valueOf(each.leaseMillis()));
         }
@@ -149,7 +148,7 @@ final class RedisNode implements Node {
 
     @Override
     public CompletableFuture<Memory> memory() {
-        return call(Script.MEMORY, List.of(META), List.of(), () -> true, a -> {
+        return call(Script.MEMORY, List.of(StoredLayout.META), List.of(), () -> true, a -> {
             String mark = text(a, 2);
             return new Memory(
                     mark.isEmpty() ? null : mark,
@@ -157,7 +156,7 @@ final class RedisNode implements Node {
                     Long.parseLong(text(a, 4)),
                     Long.parseLong(text(a, 5)),
                     Long.parseLong(text(a, 6)),
-                    terms(text(a, 7)));
+                    StoredLayout.terms(text(a, 7)));
         });
     }
 
@@ -165,15 +164,15 @@ final class RedisNode implements Node {
     public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, boolean atOnce) {
         return call(
                 Script.JOIN,
-                List.of(META),
-                List.of(mark, String.valueOf(floor), stored(terms), atOnce ? "1" : "0"),
+                List.of(StoredLayout.META),
+                List.of(mark, String.valueOf(floor), StoredLayout.stored(terms), atOnce ? "1" : "0"),
                 () -> true,
                 a -> number(a, 2) == 1);
     }
 
     @Override
     public CompletableFuture<Optional<Look>> look(String name) {
-        return call(Script.LOOK, List.of(META, LOCK + encode(name)), List.of(), () -> true, a -> {
+        return call(Script.LOOK, List.of(StoredLayout.META, StoredLayout.lock(name)), List.of(), () -> true, a -> {
             String key = text(a, 2);
             int space = key.indexOf(' ');
             return space < 0
@@ -185,7 +184,7 @@ final class RedisNode implements Node {
 
     /** What kind of server it is: the lines of INFO. */
     CompletableFuture<Map<String, String>> info() {
-        return call(Script.PROBE, List.of(META), List.of(), () -> true, a -> {
+        return call(Script.PROBE, List.of(StoredLayout.META), List.of(), () -> true, a -> {
             Map<String, String> info = new HashMap<>();
             for (String line : text(a, 2).split("\r\n", -1)) {
                 int colon = line.indexOf(':');
@@ -288,53 +287,5 @@ final class RedisNode implements Node {
 
     private static long number(List<Object> answer, int at) {
         return Long.parseLong(text(answer, at));
-    }
-
-    private static String stored(Terms terms) {
-        return Terms.FORMAT + " " + terms.attemptMillis() + " " + terms.longestMillis();
-    }
-
-    private static @Nullable Terms terms(String stored) {
-        String[] parts = stored.split(" ", -1);
-        if (parts.length != 3 || !parts[0].equals(String.valueOf(Terms.FORMAT))) {
-            return null;
-        }
-        return new Terms(Long.parseLong(parts[1]), Long.parseLong(parts[2]));
-    }
-
-    private static String shown(String stored) {
-        Terms terms = terms(stored);
-        return terms != null ? terms.toString() : "terms " + stored;
-    }
-
-    /**
-     * The name in printable ASCII, without collisions: a space, a percent sign and every byte of UTF-8 beyond printable
-     * ASCII become {@code %XX}. So that administrators can type it, and no tool cuts it.
-     */
-    static String encode(String name) {
-        StringBuilder out = null;
-        int length = name.length();
-        for (int i = 0; i < length; i++) {
-            char c = name.charAt(i);
-            if (c <= ' ' || c >= 0x7f || c == '%') {
-                out = new StringBuilder(length + 16);
-                break;
-            }
-        }
-        if (out == null) {
-            return name;
-        }
-        for (byte b : name.getBytes(StandardCharsets.UTF_8)) {
-            if (b > ' ' && b < 0x7f && b != '%') {
-                out.append((char) b);
-            } else {
-                out.append('%').append(hex(b >> 4)).append(hex(b));
-            }
-        }
-        return out.toString();
-    }
-
-    private static char hex(int digit) {
-        return "0123456789ABCDEF".charAt(digit & 0xf);
     }
 }

@@ -115,11 +115,11 @@ final class Deployment implements AutoCloseable {
     }
 
     static String lockKey(String name) {
-        return "mortise:redlock:lock:" + RedisNode.encode(name);
+        return "mortise:redlock:lock:" + StoredLayout.encode(name);
     }
 
     static String fenceKey(String name) {
-        return "mortise:redlock:fence:" + RedisNode.encode(name);
+        return "mortise:redlock:fence:" + StoredLayout.encode(name);
     }
 
     @Override

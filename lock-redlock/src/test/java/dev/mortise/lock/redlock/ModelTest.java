@@ -179,8 +179,8 @@ class ModelTest {
                 case 14 -> {
                     // As if it had expired.
                     boolean key = random.nextBoolean();
-                    Object unused =
-                            server.ask("DEL", "mortise:redlock:" + (key ? "lock:" : "fence:") + RedisNode.encode(name));
+                    Object unused = server.ask(
+                            "DEL", "mortise:redlock:" + (key ? "lock:" : "fence:") + StoredLayout.encode(name));
                     if (key) {
                         model.dropKey(name);
                     } else {

@@ -407,9 +407,9 @@ class OpeningTest {
     @ParameterizedTest
     @ValueSource(strings = {"a b", "a%20b", "{x}", "ä", "\u0000", "a\r\nSET x 1", "*", "mortise:redlock", "%"})
     void namesStayInTheirKeys(String name) {
-        assertThat(RedisNode.encode(name)).matches("[!-~]+");
+        assertThat(StoredLayout.encode(name)).matches("[!-~]+");
         assertThat(java.net.URLDecoder.decode(
-                        RedisNode.encode(name).replace("+", "%2B"), java.nio.charset.StandardCharsets.UTF_8))
+                        StoredLayout.encode(name).replace("+", "%2B"), java.nio.charset.StandardCharsets.UTF_8))
                 .isEqualTo(name);
     }
 

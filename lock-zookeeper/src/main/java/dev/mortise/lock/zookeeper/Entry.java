@@ -69,10 +69,10 @@ final class Entry {
 
     boolean hasEnd;
 
-    Entry(Claim claim, Paths paths) {
+    Entry(Claim claim, StoredLayout paths) {
         this.claim = claim;
         container = paths.container(claim.name());
-        prefix = container + "/" + Paths.node(claim.owner());
+        prefix = container + "/" + StoredLayout.node(claim.owner());
     }
 
     synchronized void endsAt(long at) {

@@ -68,7 +68,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
 
     private final String store;
     private final Connector connector;
-    private final Paths paths;
+    private final StoredLayout paths;
     private final BackendContext context;
     private final long callTimeout;
     private final long lastNumber;
@@ -137,7 +137,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             Duration shortestLease,
             BackendContext context,
             long lastNumber) {
-        Paths paths = new Paths(chroot);
+        StoredLayout paths = new StoredLayout(chroot);
         long limit = System.nanoTime() + context.callTimeout().toNanos();
         int asked = (int) shortestLease.toMillis();
         try {
@@ -154,7 +154,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                                 : Trouble.silence("the session ended at once");
                     }
                     Duration shortest = Duration.ofNanos(first.timeout());
-                    Reply root = new Layout(paths, chroot, connector.rights()).ensure(first, limit);
+                    Reply root = new RootNode(paths, chroot, connector.rights()).ensure(first, limit);
                     if (!root.is(Code.SESSIONEXPIRED)) {
                         return new ZooKeeperBackend(store, connector, paths, shortest, context, lastNumber);
                     }
@@ -195,7 +195,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
     private ZooKeeperBackend(
             String store,
             Connector connector,
-            Paths paths,
+            StoredLayout paths,
             Duration shortestSession,
             BackendContext context,
             long lastNumber) {
@@ -618,7 +618,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                             session.createBoth(entry.container, entry.prefix, data(entry), connector.rights()),
                             until);
                     if (made.is(Code.NONODE)) {
-                        Reply root = new Layout(paths, "", connector.rights()).ensure(session, until);
+                        Reply root = new RootNode(paths, "", connector.rights()).ensure(session, until);
                         made = root.isFine() ? made : root;
                     }
                 } else {
@@ -660,8 +660,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             synchronized (entry) {
                 entry.token = czxid;
             }
-            String own = Paths.last(path);
-            long number = Paths.number(own);
+            String own = StoredLayout.last(path);
+            long number = StoredLayout.number(own);
             boolean follows = last != null && last.isFollowedBy(number, czxid, made.connection());
             asLast = new Numbers.Last(number, czxid, made.connection(), follows);
             if (follows) {
@@ -698,7 +698,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
 
         /** By its name: the node of which nobody told. */
         private boolean find(Session session) throws Trouble, InterruptedException {
-            String mine = Paths.last(entry.prefix);
+            String mine = StoredLayout.last(entry.prefix);
             while (true) {
                 CompletableFuture<Reply> sync = session.sync(entry.container);
                 Reply list = answer(session, session.children(entry.container), limit);
@@ -710,7 +710,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 if (!list.isFine()) {
                     return false;
                 }
-                String first = Paths.first(list.children().stream()
+                String first = StoredLayout.first(list.children().stream()
                         .filter(node -> node.startsWith(mine))
                         .toList());
                 if (first == null) {
@@ -783,15 +783,15 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 if (session == null || path == null) {
                     return null;
                 }
-                String own = Paths.last(path);
+                String own = StoredLayout.last(path);
                 if (!queue.contains(own)) {
                     return null;
                 }
-                long number = Paths.number(own);
+                long number = StoredLayout.number(own);
                 if (number < 0 || number >= lastNumber) {
                     return numbersAreUsedUp(session);
                 }
-                List<String> ahead = Paths.before(number, queue);
+                List<String> ahead = StoredLayout.before(number, queue);
                 if (ahead.isEmpty()) {
                     return Attempt.granted(granted(session));
                 }
@@ -803,7 +803,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     return refused();
                 }
                 // Of an own claim's removal this one hears by itself, with the queue.
-                boolean all = ahead.size() <= Ahead.FEW && !entries.containsKey(String.valueOf(Paths.owner(before)));
+                boolean all =
+                        ahead.size() <= Ahead.FEW && !entries.containsKey(String.valueOf(StoredLayout.owner(before)));
                 Ahead watched = new Ahead(
                         path,
                         (all ? ahead : List.of(before))
@@ -1101,9 +1102,9 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             // Its own node was sent for, or it would not have that session; so it is in what is read now.
             if (next.session == session && next.busy && !next.over) {
                 CompletableFuture<Reply> list = session.children(entry.container);
-                next.passed = new Entry.Passed(Paths.last(path), delete, list);
+                next.passed = new Entry.Passed(StoredLayout.last(path), delete, list);
                 Entry.Turn turn = next.turn;
-                if (turn != null && turn.node().equals(Paths.last(path))) {
+                if (turn != null && turn.node().equals(StoredLayout.last(path))) {
                     CompletableFuture<Reply> unused =
                             list.whenComplete((reply, failure) -> turn.come().complete(null));
                 }
@@ -1129,7 +1130,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
     }
 
     private CompletableFuture<Removal> removeByName(Entry entry, Session session) {
-        String mine = Paths.last(entry.prefix);
+        String mine = StoredLayout.last(entry.prefix);
         CompletableFuture<Reply> sync = session.sync(entry.container);
         CompletableFuture<Reply> list = session.children(entry.container);
         return sync.thenCombine(list, (synced, children) -> synced.isToBeSentAgain() ? synced : children)
@@ -1140,7 +1141,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     CompletableFuture<Removal> all =
                             CompletableFuture.completedFuture(new Removal(true, false, Code.OK.intValue()));
                     for (String node : children.children()) {
-                        if (node.startsWith(mine) && Paths.number(node) >= 0) {
+                        if (node.startsWith(mine) && StoredLayout.number(node) >= 0) {
                             CompletableFuture<Reply> delete = session.delete(entry.container + "/" + node);
                             all = all.thenCombine(delete, (before, reply) -> {
                                 Removal one = removal(reply, session);
@@ -1441,14 +1442,14 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     CompletableFuture<Reply> sync = session.sync(container);
                     Reply list = get(session.children(container), limit);
                     Reply synced = get(sync, limit);
-                    String first = list.isFine() ? Paths.first(list.children()) : null;
+                    String first = list.isFine() ? StoredLayout.first(list.children()) : null;
                     if (list.is(Code.NONODE) || (list.isFine() && first == null)) {
                         return Optional.empty();
                     }
                     Reply node = first == null ? list : get(session.read(container + "/" + first), limit);
                     Stat stat = node.stat();
                     if (first != null && node.isFine() && stat != null) {
-                        String owner = Paths.owner(first);
+                        String owner = StoredLayout.owner(first);
                         return Optional.of(Holder.of(
                                 owner == null ? first : owner,
                                 stat.getCzxid(),

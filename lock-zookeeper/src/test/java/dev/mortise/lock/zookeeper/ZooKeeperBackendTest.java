@@ -119,7 +119,7 @@ class ZooKeeperBackendTest {
 
     private static List<String> queue(ZooKeeperStore store, String name) throws Exception {
         try {
-            return store.administrator().getChildren(new Paths("").container(name), false);
+            return store.administrator().getChildren(new StoredLayout("").container(name), false);
         } catch (KeeperException.NoNodeException e) {
             return List.of();
         }
@@ -309,7 +309,7 @@ class ZooKeeperBackendTest {
 
     /** As the server itself would, from a client that has the session's number. */
     private static void expireSessionOf(Grant grant) throws Exception {
-        String container = new Paths("").container(grant.name());
+        String container = new StoredLayout("").container(grant.name());
         String node = store.administrator().getChildren(container, false).get(0);
         long session =
                 store.administrator().exists(container + "/" + node, false).getEphemeralOwner();
@@ -424,7 +424,7 @@ class ZooKeeperBackendTest {
             last = wait.get().token();
             assertThat(other.release(waiting)).isTrue();
             if (i < 2) {
-                String container = new Paths("").container(name);
+                String container = new StoredLayout("").container(name);
                 await().atMost(LONGEST).until(() -> store.administrator().exists(container, false) == null);
                 gone++;
             }
@@ -622,7 +622,7 @@ class ZooKeeperBackendTest {
         Claim first = claim(name, LEASE);
         granted(backend, first);
         ZooKeeper stranger = store.administrator();
-        String path = new Paths("").container(name) + "/";
+        String path = new StoredLayout("").container(name) + "/";
         stranger.create(path + "not of a claim", new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
         assertThat(backend.release(first)).isTrue();
         Claim second = claim(name, LEASE);

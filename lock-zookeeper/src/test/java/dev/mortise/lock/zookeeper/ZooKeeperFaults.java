@@ -57,7 +57,7 @@ class ZooKeeperFaults implements Faults {
     /** Requests of the library name the container or the node; its signs of life do not. */
     @Override
     public BooleanSupplier loseReply() {
-        return TcpProxy.loseReplyTo(request -> request.contains(Paths.ROOT), networks);
+        return TcpProxy.loseReplyTo(request -> request.contains(StoredLayout.ROOT), networks);
     }
 
     /** At the door, as no server lets itself be stopped without its clock. */

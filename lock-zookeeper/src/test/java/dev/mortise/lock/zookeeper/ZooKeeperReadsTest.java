@@ -41,7 +41,7 @@ class ZooKeeperReadsTest {
     private static ZooKeeper stranger;
 
     private final String name = "n-" + UUID.randomUUID();
-    private final String container = new Paths("").container(name);
+    private final String container = new StoredLayout("").container(name);
     private final List<Client> clients = new ArrayList<>();
     private final Client a = new Client();
 
@@ -297,7 +297,7 @@ class ZooKeeperReadsTest {
     void theSameNumbersInAnotherContainer() throws Exception {
         a.warm();
         Claim claim = a.take();
-        long number = Paths.number(queue().get(0));
+        long number = StoredLayout.number(queue().get(0));
         a.release(claim);
         stranger.delete(container, -1);
         List<ACL> rights = ZooDefs.Ids.OPEN_ACL_UNSAFE;
@@ -310,7 +310,7 @@ class ZooKeeperReadsTest {
         }
         Claim next = claim();
         FutureTask<Grant> wait = a.waits(next);
-        assertThat(queue()).anyMatch(node -> Paths.number(node) == number + 1 && node.startsWith("test~"));
+        assertThat(queue()).anyMatch(node -> StoredLayout.number(node) == number + 1 && node.startsWith("test~"));
         for (String node : queue()) {
             // In no order: what waits may be anywhere among them.
             if (!node.startsWith("test~")) {
@@ -327,7 +327,7 @@ class ZooKeeperReadsTest {
     void aStrangersNodeAhead() throws Exception {
         a.warm();
         Claim claim = a.take();
-        long number = Paths.number(queue().get(0));
+        long number = StoredLayout.number(queue().get(0));
         String node = container + String.format("/stuck:%010d", number + 5);
         stranger.create(node, new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
         a.release(claim);
@@ -462,7 +462,7 @@ class ZooKeeperReadsTest {
             a.way.cut();
         }
         for (String node : queue()) {
-            if (node.startsWith(Paths.node(lost.owner()))) {
+            if (node.startsWith(StoredLayout.node(lost.owner()))) {
                 stranger.delete(container + "/" + node, -1);
             }
         }

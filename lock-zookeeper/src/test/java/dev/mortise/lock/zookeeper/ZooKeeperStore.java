@@ -187,12 +187,12 @@ final class ZooKeeperStore implements Store {
 
     /** Removes the first node in the queue. */
     private static void evict(ZooKeeper administrator, String name) throws KeeperException {
-        String container = new Paths("").container(name);
+        String container = new StoredLayout("").container(name);
         try {
             // Of several servers this one may lag behind; what is read behind a sync is no older than now.
             administrator.sync(container, (code, path, context) -> {}, null);
             List<String> queue = administrator.getChildren(container, false);
-            String first = Paths.first(queue);
+            String first = StoredLayout.first(queue);
             if (first != null) {
                 administrator.delete(container + "/" + first, -1);
             }

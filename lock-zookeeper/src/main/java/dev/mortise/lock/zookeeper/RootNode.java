@@ -12,12 +12,12 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.ACL;
 
 /** The root of all locks, made when it is not there; its data says which layout is below it. */
-final class Layout {
-    private final Paths paths;
+final class RootNode {
+    private final StoredLayout paths;
     private final String chroot;
     private final List<ACL> rights;
 
-    Layout(Paths paths, String chroot, List<ACL> rights) {
+    RootNode(StoredLayout paths, String chroot, List<ACL> rights) {
         this.paths = paths;
         this.chroot = chroot;
         this.rights = rights;
@@ -30,15 +30,15 @@ final class Layout {
      * @throws Trouble if it is of another format, or the server refuses
      */
     Reply ensure(Session session, long limit) throws Trouble, InterruptedException {
-        byte[] format = Paths.FORMAT.getBytes(StandardCharsets.US_ASCII);
+        byte[] format = StoredLayout.FORMAT.getBytes(StandardCharsets.US_ASCII);
         while (true) {
             Reply root = answer(session.read(paths.root()), limit);
             if (root.isFine()) {
                 String found = root.data();
-                if (!found.equals(Paths.FORMAT)) {
+                if (!found.equals(StoredLayout.FORMAT)) {
                     throw new Trouble(
                             paths.root() + " is of the format '" + Claim.printable(cut(found))
-                                    + "', and this client knows '" + Paths.FORMAT + "' only",
+                                    + "', and this client knows '" + StoredLayout.FORMAT + "' only",
                             "let all users of this store have the same version of Mortise, or choose another path",
                             false,
                             null);

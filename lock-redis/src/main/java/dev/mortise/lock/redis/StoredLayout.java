@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import java.nio.charset.StandardCharsets;
+import dev.mortise.lock.internal.NameEncoding;
 import java.util.regex.Pattern;
 import redis.clients.jedis.util.JedisClusterCRC16;
 
@@ -8,7 +8,7 @@ import redis.clients.jedis.util.JedisClusterCRC16;
  * What a lock's name is called in the store. All keys of a name have the same part in braces, so a Cluster keeps them on
  * one server.
  */
-final class Keys {
+final class StoredLayout {
     /** What stands before everything that Mortise keeps, if nothing else is asked for. */
     static final String PREFIX = "mortise";
 
@@ -20,14 +20,14 @@ final class Keys {
     private final String shown;
     private final String stem;
 
-    private Keys(String shown, String stem) {
+    private StoredLayout(String shown, String stem) {
         this.shown = shown;
         this.stem = stem;
     }
 
-    static Keys of(String prefix, String name) {
+    static StoredLayout of(String prefix, String name) {
         String encoded = encode(name);
-        return new Keys(encoded, prefix + ":{" + encoded + "}:");
+        return new StoredLayout(encoded, prefix + ":{" + encoded + "}:");
     }
 
     /**
@@ -48,19 +48,7 @@ final class Keys {
      * printable ASCII become {@code %XX}.
      */
     private static String encode(String name) {
-        StringBuilder out = new StringBuilder(name.length());
-        for (byte b : name.getBytes(StandardCharsets.UTF_8)) {
-            if (b > ' ' && b < 0x7f && b != '%' && b != '{' && b != '}') {
-                out.append((char) b);
-            } else {
-                out.append('%').append(hex(b >> 4)).append(hex(b));
-            }
-        }
-        return out.toString();
-    }
-
-    private static char hex(int digit) {
-        return "0123456789ABCDEF".charAt(digit & 0xf);
+        return NameEncoding.encode(name, "{}");
     }
 
     /** {@code format:lease:token:owner} of the live claim; ends with it. */

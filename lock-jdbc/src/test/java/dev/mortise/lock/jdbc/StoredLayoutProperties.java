@@ -8,12 +8,12 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 
 /** The encoding of names. */
-class NamesProperties {
+class StoredLayoutProperties {
 
     /** It can be undone, so no two names share one; and it is printable ASCII without space. */
     @Property
     void isWithoutCollisions(@ForAll String name) {
-        String encoded = Names.encode(name);
+        String encoded = StoredLayout.encode(name);
         // An unpaired surrogate is no name, and Claim refuses it.
         String utf8 = new String(name.getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);
         assertThat(decode(encoded)).isEqualTo(utf8);

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import java.nio.charset.StandardCharsets;
+import dev.mortise.lock.internal.NameEncoding;
 import java.util.regex.Pattern;
 
 /**
@@ -8,7 +8,7 @@ import java.util.regex.Pattern;
  * No name begins with another's, because a slash ends it and none is left in it; nor does a prefix reach into another's names,
  * because none has two slashes in it.
  */
-final class Keys {
+final class StoredLayout {
     /** What stands before everything that Mortise keeps, if nothing else is asked for. */
     static final String PREFIX = "mortise";
 
@@ -22,14 +22,14 @@ final class Keys {
     private final String shown;
     private final String start;
 
-    private Keys(String shown, String start) {
+    private StoredLayout(String shown, String start) {
         this.shown = shown;
         this.start = start;
     }
 
-    static Keys of(String prefix, String name) {
+    static StoredLayout of(String prefix, String name) {
         String encoded = encode(name);
-        return new Keys(encoded, prefix + "//" + encoded + "/");
+        return new StoredLayout(encoded, prefix + "//" + encoded + "/");
     }
 
     /**
@@ -51,19 +51,7 @@ final class Keys {
      * ASCII become {@code %XX}.
      */
     private static String encode(String name) {
-        StringBuilder out = new StringBuilder(name.length());
-        for (byte b : name.getBytes(StandardCharsets.UTF_8)) {
-            if (b > ' ' && b < 0x7f && b != '%' && b != '/') {
-                out.append((char) b);
-            } else {
-                out.append('%').append(hex(b >> 4)).append(hex(b));
-            }
-        }
-        return out.toString();
-    }
-
-    private static char hex(int digit) {
-        return "0123456789ABCDEF".charAt(digit & 0xf);
+        return NameEncoding.encode(name, "/");
     }
 
     /** The first key that an owner can have here. */

@@ -1,6 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
-import java.nio.charset.StandardCharsets;
+import dev.mortise.lock.internal.NameEncoding;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * What a lock and a claim are called in ZooKeeper. A lock is a container below the root, a claim an ephemeral sequential node in
  * it: {@code /mortise/NAME/OWNER:0000000042}.
  */
-final class Paths {
+final class StoredLayout {
     /** The node below which everything is, in the chroot. */
     static final String ROOT = "/mortise";
 
@@ -23,7 +23,7 @@ final class Paths {
 
     private final String root;
 
-    Paths(String chroot) {
+    StoredLayout(String chroot) {
         root = chroot + ROOT;
     }
 
@@ -45,19 +45,8 @@ final class Paths {
      * become {@code %XX}, and so does a dot at the beginning, because {@code .} and {@code ..} are no names of nodes.
      */
     static String encode(String text) {
-        StringBuilder out = new StringBuilder(text.length());
-        for (byte b : text.getBytes(StandardCharsets.UTF_8)) {
-            if (b > ' ' && b < 0x7f && b != '%' && b != '/' && !(b == '.' && out.length() == 0)) {
-                out.append((char) b);
-            } else {
-                out.append('%').append(hex(b >> 4)).append(hex(b));
-            }
-        }
-        return out.toString();
-    }
-
-    private static char hex(int digit) {
-        return "0123456789ABCDEF".charAt(digit & 0xf);
+        String encoded = NameEncoding.encode(text, "/");
+        return encoded.startsWith(".") ? "%2E" + encoded.substring(1) : encoded;
     }
 
     /** The owner as it is written in the name of a node; null if it is none of a claim. */

@@ -8,8 +8,8 @@ import java.util.Map;
 import org.apache.zookeeper.common.PathUtils;
 import org.junit.jupiter.api.Test;
 
-class PathsTest {
-    private static final Paths PATHS = new Paths("/app");
+class StoredLayoutTest {
+    private static final StoredLayout PATHS = new StoredLayout("/app");
 
     /** No name leads out of its place, and no two lead to the same. */
     @Test
@@ -53,9 +53,9 @@ class PathsTest {
     @Test
     void ownersAreReadBack() {
         for (String owner : List.of("me~1", "a/b", "%2F", ".", "a:1:2", "%25/")) {
-            String node = Paths.node(owner) + "0000000042";
-            assertThat(Paths.number(node)).isEqualTo(42);
-            assertThat(Paths.owner(node)).isEqualTo(owner);
+            String node = StoredLayout.node(owner) + "0000000042";
+            assertThat(StoredLayout.number(node)).isEqualTo(42);
+            assertThat(StoredLayout.owner(node)).isEqualTo(owner);
         }
     }
 
@@ -64,10 +64,17 @@ class PathsTest {
     void whatIsNoClaimDoesNotCount() {
         List<String> queue =
                 List.of("x:0000000007", "y:0000000003", "z", "z:12", "w:-2147483648", "v:0000000005", ":0000000001");
-        assertThat(Paths.first(queue)).isEqualTo("y:0000000003");
-        assertThat(Paths.before(7, queue)).containsExactly("y:0000000003", "v:0000000005");
-        assertThat(Paths.before(3, queue)).isEmpty();
-        assertThat(Paths.number("w:-2147483648")).isEqualTo(-1);
-        assertThat(Paths.first(List.of("z"))).isNull();
+        assertThat(StoredLayout.first(queue)).isEqualTo("y:0000000003");
+        assertThat(StoredLayout.before(7, queue)).containsExactly("y:0000000003", "v:0000000005");
+        assertThat(StoredLayout.before(3, queue)).isEmpty();
+        assertThat(StoredLayout.number("w:-2147483648")).isEqualTo(-1);
+        assertThat(StoredLayout.first(List.of("z"))).isNull();
+    }
+
+    /** A client that encodes a name differently does not exclude released clients. */
+    @Test
+    void namesAreStoredAsInTheRelease() {
+        assertThat(new StoredLayout("/p").container(".A /{b}%:\t\u00fc"))
+                .isEqualTo("/p/mortise/%2EA%20%2F{b}%25:%09%C3%BC");
     }
 }

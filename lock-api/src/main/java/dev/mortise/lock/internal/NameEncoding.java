@@ -1,0 +1,28 @@
+package dev.mortise.lock.internal;
+
+import java.nio.charset.StandardCharsets;
+import java.util.HexFormat;
+
+/** Encodes lock names as printable ASCII without collisions. The output is part of every stored format. */
+public final class NameEncoding {
+    private static final HexFormat HEX = HexFormat.of().withUpperCase();
+
+    private NameEncoding() {}
+
+    /**
+     * Replaces each UTF-8 byte by {@code %XX} if it is a space, a percent sign, reserved, or not printable ASCII.
+     *
+     * @param reserved the ASCII characters that have a meaning in the store's keys
+     */
+    public static String encode(String name, String reserved) {
+        StringBuilder out = new StringBuilder(name.length());
+        for (byte b : name.getBytes(StandardCharsets.UTF_8)) {
+            if (b > ' ' && b < 0x7f && b != '%' && reserved.indexOf(b) < 0) {
+                out.append((char) b);
+            } else {
+                out.append('%').append(HEX.toHighHexDigit(b)).append(HEX.toLowHexDigit(b));
+            }
+        }
+        return out.toString();
+    }
+}

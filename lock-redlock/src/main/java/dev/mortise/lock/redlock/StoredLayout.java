@@ -1,0 +1,44 @@
+package dev.mortise.lock.redlock;
+
+import dev.mortise.lock.internal.NameEncoding;
+import dev.mortise.lock.redlock.Node.Terms;
+import org.jspecify.annotations.Nullable;
+
+/** The keys and values that each server stores. The Lua scripts describe their fields. */
+final class StoredLayout {
+    /** The server's own state: the deployment's terms, the highest token, and when the server may vote. */
+    static final String META = "mortise:redlock";
+
+    private StoredLayout() {}
+
+    /** Holds the owner and the token, and expires with the lease. */
+    static String lock(String name) {
+        return META + ":lock:" + encode(name);
+    }
+
+    /** Holds the largest token accepted for the name. */
+    static String fence(String name) {
+        return META + ":fence:" + encode(name);
+    }
+
+    static String encode(String name) {
+        return NameEncoding.encode(name, "");
+    }
+
+    static String stored(Terms terms) {
+        return Terms.FORMAT + " " + terms.attemptMillis() + " " + terms.longestMillis();
+    }
+
+    static @Nullable Terms terms(String stored) {
+        String[] parts = stored.split(" ", -1);
+        if (parts.length != 3 || !parts[0].equals(String.valueOf(Terms.FORMAT))) {
+            return null;
+        }
+        return new Terms(Long.parseLong(parts[1]), Long.parseLong(parts[2]));
+    }
+
+    static String shown(String stored) {
+        Terms terms = terms(stored);
+        return terms != null ? terms.toString() : "terms " + stored;
+    }
+}

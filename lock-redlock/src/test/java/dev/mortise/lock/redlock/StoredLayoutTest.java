@@ -1,0 +1,13 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.api.Test;
+
+class StoredLayoutTest {
+    /** A client that encodes a name differently does not exclude released clients. */
+    @Test
+    void namesAreStoredAsInTheRelease() {
+        assertThat(StoredLayout.lock(".A /{b}%:\t\u00fc")).isEqualTo("mortise:redlock:lock:.A%20/{b}%25:%09%C3%BC");
+    }
+}
