@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.Waiter.Terms;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.Objects;

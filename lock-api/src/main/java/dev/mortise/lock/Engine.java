@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.Waiter.Terms;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;

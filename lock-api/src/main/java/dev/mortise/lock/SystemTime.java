@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.concurrent.Future;

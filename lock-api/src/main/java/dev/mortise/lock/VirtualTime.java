@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Nanos;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.PriorityQueue;

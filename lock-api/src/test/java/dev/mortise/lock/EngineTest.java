@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.SimulatedClient.Fate;
 import dev.mortise.lock.Waiter.Terms;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import java.time.Duration;

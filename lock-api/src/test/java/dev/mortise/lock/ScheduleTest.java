@@ -3,6 +3,7 @@ package dev.mortise.lock;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Waiter.Terms;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.ArrayList;

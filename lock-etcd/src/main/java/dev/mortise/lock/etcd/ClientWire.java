@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Deadline;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.KeyValue;
@@ -81,7 +82,7 @@ final class ClientWire implements Wire {
         return answer.getKvs().isEmpty() ? null : entry(answer.getKvs().get(0));
     }
 
-    private <T> T call(Supplier<CompletableFuture<T>> request, Limit limit) throws Trouble, InterruptedException {
+    private <T> T call(Supplier<CompletableFuture<T>> request, Deadline limit) throws Trouble, InterruptedException {
         if (closed) {
             throw Trouble.closed();
         }
@@ -102,7 +103,7 @@ final class ClientWire implements Wire {
     }
 
     /** What jetcd answers. */
-    static <T> T answer(CompletableFuture<T> future, Limit limit) throws Trouble, InterruptedException {
+    static <T> T answer(CompletableFuture<T> future, Deadline limit) throws Trouble, InterruptedException {
         try {
             T answer = limit.await(future);
             if (answer == null) {
@@ -148,7 +149,7 @@ final class ClientWire implements Wire {
 
     /** jetcd compares no ranges: whether anybody is there is asked before, and seen again after. */
     @Override
-    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
             throws Trouble, InterruptedException {
         String own = keys.of(owner);
         if (ifFree) {
@@ -190,7 +191,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
+    public Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
             throws Trouble, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
@@ -214,7 +215,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
                         .txn()
@@ -236,7 +237,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Found find(List<String> keys, Limit limit) throws Trouble, InterruptedException {
+    public Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException {
         Op[] reads =
                 keys.stream().map(key -> Op.get(bytes(key), GetOption.DEFAULT)).toArray(Op[]::new);
         TxnResponse answer = call(() -> client.getKVClient().txn().Then(reads).commit(), limit);
@@ -246,7 +247,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException {
         return first(call(
                 () -> client.getKVClient()
                         .get(bytes(keys.start()), line(keys, GetOption.SortOrder.ASCEND, 1, 0, false)),
@@ -254,13 +255,13 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Granted grant(long seconds, Limit limit) throws Trouble, InterruptedException {
+    public Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException {
         var answer = call(() -> client.getLeaseClient().grant(seconds), limit);
         return new Granted(answer.getID(), answer.getTTL());
     }
 
     @Override
-    public void revoke(long lease, Limit limit) throws Trouble, InterruptedException {
+    public void revoke(long lease, Deadline limit) throws Trouble, InterruptedException {
         try {
             Object unused = call(() -> client.getLeaseClient().revoke(lease), limit);
         } catch (LeaseGone e) {
@@ -276,7 +277,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public long left(long lease, Limit limit) throws Trouble, InterruptedException {
+    public long left(long lease, Deadline limit) throws Trouble, InterruptedException {
         return call(() -> client.getLeaseClient().timeToLive(lease, LeaseOption.DEFAULT), limit)
                 .getTTL();
     }
@@ -375,13 +376,13 @@ final class ClientWire implements Wire {
         }
 
         @Override
-        public boolean begun(Limit limit) throws InterruptedException {
+        public boolean begun(Deadline limit) throws InterruptedException {
             Boolean yes = got(begun, limit);
             return yes != null && yes;
         }
 
         @Override
-        public boolean await(Limit limit) throws InterruptedException {
+        public boolean await(Deadline limit) throws InterruptedException {
             long number = numbers.incrementAndGet();
             open.put(number, told);
             try {
@@ -391,7 +392,7 @@ final class ClientWire implements Wire {
             }
         }
 
-        private @Nullable Boolean got(CompletableFuture<Boolean> future, Limit limit) throws InterruptedException {
+        private @Nullable Boolean got(CompletableFuture<Boolean> future, Deadline limit) throws InterruptedException {
             try {
                 return limit.await(future);
             } catch (ExecutionException e) {
@@ -416,7 +417,7 @@ final class ClientWire implements Wire {
 
     /** Whether its user may read here; where its servers are, and so of which version, only the client knows. */
     @Override
-    public boolean probe(String prefix, Limit limit) throws Trouble, InterruptedException {
+    public boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException {
         Object unused = call(
                 () -> client.getKVClient()
                         .get(

@@ -1,6 +1,8 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -187,8 +189,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     /** Looks whether the store can be used at all, and which leases it gives; closes this if not. */
     EtcdBackend opened() {
         boolean fine = false;
-        try {
-            Limit limit = Limit.uninterruptible(budget.compareTo(OPENING) < 0 ? OPENING : budget);
+        try (Deadline limit = Deadline.uninterruptible(budget.compareTo(OPENING) < 0 ? OPENING : budget)) {
             boolean failsOver = wire.probe(prefix, limit);
             // Says how short a lease can be, and that a majority is there to write.
             Wire.Granted shortest = wire.grant(1, limit);
@@ -267,8 +268,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        long wait = patience.isNegative() ? 0 : Limit.nanos(patience);
-        Limit whole = Limit.interruptible(Duration.ofNanos(wait + budget.toNanos()));
+        long wait = Nanos.of(patience);
+        Deadline whole = Deadline.after(Duration.ofNanos(wait + budget.toNanos()));
         Seat seat = seats.computeIfAbsent(keys.of(claim.owner()), any -> new Seat());
         String tried = "acquire " + keys;
         if (wait > 0) {
@@ -330,7 +331,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Sends the own key; again with another lease if the first one has ended. */
-    private Wire.Line enter(Claim claim, StoredLayout keys, Seat seat, long seconds, boolean ifFree, Limit limit)
+    private Wire.Line enter(Claim claim, StoredLayout keys, Seat seat, long seconds, boolean ifFree, Deadline limit)
             throws Trouble, InterruptedException {
         for (int i = 0; ; i++) {
             LeasePool.Lease lease = seat.lease();
@@ -388,7 +389,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      *
      * @return null if the claim has ended meanwhile; the seat then has no lease
      */
-    private @Nullable Attempt granted(Claim claim, StoredLayout keys, Seat seat, long created, Limit limit)
+    private @Nullable Attempt granted(Claim claim, StoredLayout keys, Seat seat, long created, Deadline limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
@@ -415,7 +416,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Leaves the line, because the time is over. */
-    private Attempt giveUp(Claim claim, StoredLayout keys, Seat seat, Limit limit)
+    private Attempt giveUp(Claim claim, StoredLayout keys, Seat seat, Deadline limit)
             throws Trouble, InterruptedException {
         Wire.Left left = wire.leave(keys, claim.owner(), limit);
         forget(keys.of(claim.owner()), seat, left, limit);
@@ -425,8 +426,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     /** After an interrupt. What is not done is the caller's: it releases. */
     private void withdraw(Claim claim, StoredLayout keys, Seat seat) {
-        Limit limit = Limit.uninterruptible(budget);
-        try {
+        try (Deadline limit = Deadline.uninterruptible(budget)) {
             seat.release();
             if (seat.lease() != null) {
                 forget(keys.of(claim.owner()), seat, wire.leave(keys, claim.owner(), limit), limit);
@@ -443,7 +443,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      *
      * @param left what was removed; null if no key was ever made
      */
-    private void forget(String key, Seat seat, Wire.@Nullable Left left, Limit limit)
+    private void forget(String key, Seat seat, Wire.@Nullable Left left, Deadline limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.take();
         if (lease != null) {
@@ -459,7 +459,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Ends the lease that was taken from this seat; which has it again if that fails. */
-    private void end(Seat seat, LeasePool.Lease lease, Limit limit) throws Trouble, InterruptedException {
+    private void end(Seat seat, LeasePool.Lease lease, Deadline limit) throws Trouble, InterruptedException {
         boolean ended = false;
         try {
             wire.revoke(lease.id, limit);
@@ -471,7 +471,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void end(Seat seat, Limit limit) throws Trouble, InterruptedException {
+    private void end(Seat seat, Deadline limit) throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.take();
         if (lease != null) {
             end(seat, lease, limit);
@@ -486,7 +486,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      *
      * @return null if it was not to be: then {@link #await} looks for itself
      */
-    private @Nullable Attempt follow(Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, Limit whole)
+    private @Nullable Attempt follow(Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, Deadline whole)
             throws Trouble, InterruptedException {
         Wire.Entry next = entered.ahead();
         if (next == null || seats.containsKey(next.key())) {
@@ -510,9 +510,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private @Nullable Attempt follow(
-            Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, LineWatches.Place place, Limit whole)
+            Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, LineWatches.Place place, Deadline whole)
             throws Trouble, InterruptedException {
-        Limit patience = whole.part(whole.left() - budget.toNanos());
+        Deadline patience = whole.part(whole.left() - budget.toNanos());
         if (!place.begun(patience.part(budget.toNanos()))) {
             return null;
         }
@@ -532,11 +532,11 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 : null;
     }
 
-    private Attempt await(Claim claim, StoredLayout keys, Seat seat, long seconds, Wire.Entry first, Limit whole)
+    private Attempt await(Claim claim, StoredLayout keys, Seat seat, long seconds, Wire.Entry first, Deadline whole)
             throws Trouble, InterruptedException {
         Wire.Entry ahead = first;
         // What is left of the patience; the rest of the whole is for leaving.
-        Limit patience = whole.part(whole.left() - budget.toNanos());
+        Deadline patience = whole.part(whole.left() - budget.toNanos());
         long troubled = 0;
         long pause = TROUBLE_PAUSE;
         while (true) {
@@ -617,7 +617,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * What the removal of the key ahead saw of the line, if this client has just removed it: as good as a look of its own. Null
      * if it has not, or if the own key was not the next.
      */
-    private static Wire.@Nullable Line passed(String own, Wire.Entry ahead, Seat seat, Limit limit)
+    private static Wire.@Nullable Line passed(String own, Wire.Entry ahead, Seat seat, Deadline limit)
             throws InterruptedException {
         Passing passing = seat.passing;
         LeasePool.Lease lease = seat.lease();
@@ -653,7 +653,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * by their creation, so once it shows the own key with nobody before it, nobody can come before it later. Whether the lease
      * still lives it cannot say; that is counted from the last proof.
      */
-    private Wire.Line look(Claim claim, StoredLayout keys, Seat seat, boolean told, Limit limit)
+    private Wire.Line look(Claim claim, StoredLayout keys, Seat seat, boolean told, Deadline limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
@@ -679,7 +679,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         return left == 0 ? new Wire.Line(null, false, line.ahead(), line.term()) : line;
     }
 
-    private Wire.Line again(Claim claim, StoredLayout keys, Seat seat, long seconds, Limit limit)
+    private Wire.Line again(Claim claim, StoredLayout keys, Seat seat, long seconds, Deadline limit)
             throws Trouble, InterruptedException {
         // With it goes the key, should it be there after all.
         end(seat, limit);
@@ -711,10 +711,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     @Override
     public Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
-        Limit limit = Limit.uninterruptible(budget);
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
-        try {
+        try (Deadline limit = Deadline.uninterruptible(budget)) {
             List<Asked> known = new ArrayList<>();
             List<Asked> unknown = new ArrayList<>();
             for (Grant grant : grants) {
@@ -770,7 +769,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         return Renewal.of(live, ended);
     }
 
-    private void beat(List<Asked> all, Limit limit) throws InterruptedException {
+    private void beat(List<Asked> all, Deadline limit) throws InterruptedException {
         for (Asked each : all) {
             each.sent = context.nanoTime();
             each.beat = wire.beat(each.lease);
@@ -783,7 +782,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Looks at their keys. At least at some, or it throws. */
-    private void lookAt(List<Asked> all, Limit limit) throws Trouble, InterruptedException {
+    private void lookAt(List<Asked> all, Deadline limit) throws Trouble, InterruptedException {
         all.forEach(each -> each.seen = false);
         for (int from = 0; from < all.size(); from += BATCH) {
             List<Asked> some = all.subList(from, Math.min(all.size(), from + BATCH));
@@ -843,13 +842,12 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private interface Removal {
-        Wire.Left of(StoredLayout keys, Seat seat, Limit limit) throws Trouble, InterruptedException;
+        Wire.Left of(StoredLayout keys, Seat seat, Deadline limit) throws Trouble, InterruptedException;
     }
 
     private boolean release(Claim claim, Removal removal) {
         StoredLayout keys = StoredLayout.of(prefix, claim.name());
         String tried = "release " + keys;
-        Limit limit = Limit.uninterruptible(budget);
         String key = keys.of(claim.owner());
         Seat seat = seats.computeIfAbsent(key, any -> new Seat());
         seat.release();
@@ -859,7 +857,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         if (next != null && next != seat) {
             next.passing = passing;
         }
-        try {
+        try (Deadline limit = Deadline.uninterruptible(budget)) {
             long asked = System.nanoTime();
             Wire.Left left = removal.of(keys, seat, limit);
             passing.left().complete(Optional.of(new Passed(left, asked)));
@@ -885,7 +883,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * Removes the key and, if nobody else is in line, makes that of {@code next} in one transaction, which goes on a lease of
      * its own. If it had no answer, that lease is ended first, and the transaction with it, should it still be on its way.
      */
-    private Wire.Left pass(Claim claim, StoredLayout keys, Seat seat, Claim next, Consumer<Attempt> passed, Limit limit)
+    private Wire.Left pass(
+            Claim claim, StoredLayout keys, Seat seat, Claim next, Consumer<Attempt> passed, Deadline limit)
             throws Trouble, InterruptedException {
         LeasePool.Lease lease = null;
         if (seat.created() != 0 && next.lease().compareTo(LONGEST) <= 0) {
@@ -955,8 +954,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     @Override
     public Optional<Holder> holder(String name) {
         StoredLayout keys = StoredLayout.of(prefix, Claim.requireName(name));
-        Limit limit = Limit.uninterruptible(budget);
-        try {
+        try (Deadline limit = Deadline.uninterruptible(budget)) {
             Wire.Entry oldest = wire.oldest(keys, limit);
             if (oldest == null) {
                 return Optional.empty();
@@ -973,7 +971,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** In seconds; 0 if it has ended since. */
-    private long left(long lease, Limit limit) throws Trouble, InterruptedException {
+    private long left(long lease, Deadline limit) throws Trouble, InterruptedException {
         try {
             return wire.left(lease, limit);
         } catch (Wire.LeaseGone e) {

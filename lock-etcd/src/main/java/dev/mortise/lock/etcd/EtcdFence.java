@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
@@ -85,7 +86,7 @@ public final class EtcdFence {
                                                     .withSortOrder(GetOption.SortOrder.ASCEND)
                                                     .withLimit(1)
                                                     .build()),
-                            Limit.interruptible(timeout))
+                            Deadline.after(timeout))
                     .getKvs();
             if (oldest.isEmpty() || oldest.get(0).getCreateRevision() != token) {
                 return Optional.empty();

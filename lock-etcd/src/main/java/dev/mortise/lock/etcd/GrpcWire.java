@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import com.google.protobuf.ByteString;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
@@ -248,7 +249,7 @@ final class GrpcWire implements Wire {
     }
 
     /** One request to one server. */
-    private <Q, R> R ask(Server server, MethodDescriptor<Q, R> method, Q request, Limit limit)
+    private <Q, R> R ask(Server server, MethodDescriptor<Q, R> method, Q request, Deadline limit)
             throws Trouble, InterruptedException {
         Sent sent = new Sent();
         // Without a deadline, which is a timer for each request: it is cancelled here when its time is over.
@@ -282,7 +283,7 @@ final class GrpcWire implements Wire {
      *
      * @param again whether it may be asked for again when it may have been done
      */
-    private <Q, R> Reply<R> call(MethodDescriptor<Q, R> method, Q request, boolean again, Limit limit)
+    private <Q, R> Reply<R> call(MethodDescriptor<Q, R> method, Q request, boolean again, Deadline limit)
             throws Trouble, InterruptedException {
         Trouble met = null;
         boolean limbo = false;
@@ -329,7 +330,7 @@ final class GrpcWire implements Wire {
     }
 
     /** Tells the servers who this is, and gets a token for it. */
-    private void introduce(int tries, Limit limit) throws Trouble, InterruptedException {
+    private void introduce(int tries, Deadline limit) throws Trouble, InterruptedException {
         if (user == null) {
             return;
         }
@@ -434,7 +435,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
             throws Trouble, InterruptedException {
         String own = keys.of(owner);
         Compare.Builder condition = Compare.newBuilder()
@@ -472,7 +473,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
+    public Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
             throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(
@@ -505,7 +506,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(op(oldest(keys, 2)))
                 .addSuccess(removal(keys, owner))
@@ -514,7 +515,8 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Left pass(StoredLayout keys, String owner, long created, String next, String value, long lease, Limit limit)
+    public Left pass(
+            StoredLayout keys, String owner, long created, String next, String value, long lease, Deadline limit)
             throws Trouble, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 // Of all keys of a range it holds only if it does of each.
@@ -540,7 +542,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Found find(List<String> keys, Limit limit) throws Trouble, InterruptedException {
+    public Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException {
         TxnRequest.Builder request = TxnRequest.newBuilder();
         keys.forEach(key -> request.addSuccess(op(one(key))));
         TxnResponse answer =
@@ -552,12 +554,12 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException {
         return first(call(KVGrpc.getRangeMethod(), oldest(keys, 1), true, limit).value());
     }
 
     @Override
-    public Granted grant(long seconds, Limit limit) throws Trouble, InterruptedException {
+    public Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException {
         LeaseGrantResponse answer = call(
                         LeaseGrpc.getLeaseGrantMethod(),
                         LeaseGrantRequest.newBuilder().setTTL(seconds).build(),
@@ -576,7 +578,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public void revoke(long lease, Limit limit) throws Trouble, InterruptedException {
+    public void revoke(long lease, Deadline limit) throws Trouble, InterruptedException {
         try {
             Reply<?> unused = call(LeaseGrpc.getLeaseRevokeMethod(), revocation(lease), true, limit);
         } catch (LeaseGone e) {
@@ -611,7 +613,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public long left(long lease, Limit limit) throws Trouble, InterruptedException {
+    public long left(long lease, Deadline limit) throws Trouble, InterruptedException {
         return call(
                         LeaseGrpc.getLeaseTimeToLiveMethod(),
                         LeaseTimeToLiveRequest.newBuilder().setID(lease).build(),
@@ -1007,7 +1009,7 @@ final class GrpcWire implements Wire {
         }
 
         @Override
-        public boolean begun(Limit limit) throws InterruptedException {
+        public boolean begun(Deadline limit) throws InterruptedException {
             Boolean yes = got(begun, limit);
             if (yes == null) {
                 on.hasNotAnswered(made);
@@ -1016,11 +1018,11 @@ final class GrpcWire implements Wire {
         }
 
         @Override
-        public boolean await(Limit limit) throws InterruptedException {
+        public boolean await(Deadline limit) throws InterruptedException {
             return got(told, limit) != null;
         }
 
-        private static @Nullable Boolean got(Future<Boolean> future, Limit limit) throws InterruptedException {
+        private static @Nullable Boolean got(Future<Boolean> future, Deadline limit) throws InterruptedException {
             try {
                 return limit.await(future);
             } catch (ExecutionException e) {
@@ -1043,10 +1045,10 @@ final class GrpcWire implements Wire {
 
     /** Each server is looked at by itself; those that cannot be reached are said, as long as one can. */
     @Override
-    public boolean probe(String prefix, Limit limit) throws Trouble, InterruptedException {
+    public boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException {
         // Each once: what is down is said at once.
         introduce(servers.size(), limit);
-        Limit most = limit.part(limit.left() / 4 * 3);
+        Deadline most = limit.part(limit.left() / 4 * 3);
         Map<Server, Future<StatusResponse>> asked = new java.util.LinkedHashMap<>();
         for (Server server : servers) {
             CallOptions options = CallOptions.DEFAULT.withDeadlineAfter(Math.max(1, most.left()), TimeUnit.NANOSECONDS);
@@ -1057,13 +1059,13 @@ final class GrpcWire implements Wire {
                             StatusRequest.getDefaultInstance()));
         }
         // Where some have answered, those that have not are waited for a little longer; else for as long as there is.
-        Limit little = limit.part(share);
+        Deadline little = limit.part(share);
         while (!most.isOver()
                 && !asked.values().stream().allMatch(Future::isDone)
                 && !(little.isOver() && asked.values().stream().anyMatch(GrpcWire::isAnswered))) {
             most.pause(TimeUnit.MILLISECONDS.toNanos(1));
         }
-        Limit each = limit.part(0);
+        Deadline each = limit.part(0);
         Trouble silent = null;
         List<Server> reached = new ArrayList<>();
         List<String> unreached = new ArrayList<>();

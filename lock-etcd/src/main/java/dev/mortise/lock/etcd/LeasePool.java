@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -127,7 +128,7 @@ class LeasePool implements AutoCloseable {
      *
      * @param seconds how long
      */
-    Lease take(long seconds, Limit limit) throws Trouble, InterruptedException {
+    Lease take(long seconds, Deadline limit) throws Trouble, InterruptedException {
         while (true) {
             Lease lease = poll(seconds);
             if (lease == null) {
@@ -146,7 +147,7 @@ class LeasePool implements AutoCloseable {
     }
 
     /** A new one, whatever is idle. */
-    Lease make(long seconds, Limit limit) throws Trouble, InterruptedException {
+    Lease make(long seconds, Deadline limit) throws Trouble, InterruptedException {
         long since = ticker.getAsLong();
         Wire.Granted granted = wire.grant(seconds, limit);
         return new Lease(granted.id(), granted.seconds(), seconds, since);
@@ -238,7 +239,7 @@ class LeasePool implements AutoCloseable {
     private void beat(List<Lease> due) {
         long sent = ticker.getAsLong();
         List<Wire.Beat> beats = due.stream().map(lease -> wire.beat(lease.id)).toList();
-        Limit limit = Limit.interruptible(Duration.ofSeconds(1));
+        Deadline limit = Deadline.after(Duration.ofSeconds(1));
         for (int i = 0; i < due.size(); i++) {
             try {
                 Wire.Proof proof = beats.get(i).await(limit);

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Deadline;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -137,7 +138,7 @@ final class LineWatches {
         }
 
         /** Waits until the store watches; false if it does not. */
-        boolean begun(Limit limit) throws InterruptedException {
+        boolean begun(Deadline limit) throws InterruptedException {
             Wire.Watching watching = line.watching;
             return watching != null && watching.begun(limit);
         }
@@ -167,7 +168,7 @@ final class LineWatches {
         }
 
         /** Waits until all have gone. False if that is not known: he is no longer in the line himself, or the watch is over, or the time is. */
-        boolean await(Limit limit) throws InterruptedException {
+        boolean await(Deadline limit) throws InterruptedException {
             try {
                 Boolean mine = limit.await(turn);
                 return mine != null && mine;

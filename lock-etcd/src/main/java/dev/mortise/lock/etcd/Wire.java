@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Deadline;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -104,16 +105,16 @@ interface Wire extends AutoCloseable {
 
     /** One proof of life sent. */
     interface Beat {
-        Proof await(Limit limit) throws InterruptedException;
+        Proof await(Deadline limit) throws InterruptedException;
     }
 
     /** Tells that something has become of a key. For one waiting thread. */
     interface Watching extends AutoCloseable {
         /** Waits until the store watches; false if it does not. */
-        boolean begun(Limit limit) throws InterruptedException;
+        boolean begun(Deadline limit) throws InterruptedException;
 
         /** Waits for an event, or for the end of the watch; false if there was neither by the end. */
-        boolean await(Limit limit) throws InterruptedException;
+        boolean await(Deadline limit) throws InterruptedException;
 
         /** Whether it tells nothing any more. */
         boolean isBroken();
@@ -142,7 +143,7 @@ interface Wire extends AutoCloseable {
      * @param ifFree only if nobody is in it
      * @throws LeaseGone if there is no such lease; nothing was done
      */
-    Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+    Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
             throws Trouble, InterruptedException;
 
     /**
@@ -150,11 +151,11 @@ interface Wire extends AutoCloseable {
      *
      * @param here as one server has it, which may be behind: what it answers of the term proves nothing then
      */
-    Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit)
+    Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
             throws Trouble, InterruptedException;
 
     /** Removes the own entry. Asked again without an answer. */
-    Left leave(StoredLayout keys, String owner, Limit limit) throws Trouble, InterruptedException;
+    Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException;
 
     /**
      * Removes the own entry and, if nobody else is in the line, makes one for another owner in the same step: it is then the
@@ -167,28 +168,28 @@ interface Wire extends AutoCloseable {
      * @throws LeaseGone if there is no such lease; nothing was done
      */
     default @Nullable Left pass(
-            StoredLayout keys, String owner, long created, String next, String value, long lease, Limit limit)
+            StoredLayout keys, String owner, long created, String next, String value, long lease, Deadline limit)
             throws Trouble, InterruptedException {
         return null;
     }
 
     /** Those of these keys that are there. A read that a majority stands behind. */
-    Found find(List<String> keys, Limit limit) throws Trouble, InterruptedException;
+    Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException;
 
     /** The oldest of a name. */
     @Nullable
-    Entry oldest(StoredLayout keys, Limit limit) throws Trouble, InterruptedException;
+    Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException;
 
-    Granted grant(long seconds, Limit limit) throws Trouble, InterruptedException;
+    Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException;
 
     /** Ends a lease, with all keys on it; also fine if there is none. */
-    void revoke(long lease, Limit limit) throws Trouble, InterruptedException;
+    void revoke(long lease, Deadline limit) throws Trouble, InterruptedException;
 
     /** The same; nobody waits for it. */
     CompletableFuture<?> revokeSoon(long lease);
 
     /** What is left of a lease in whole seconds, rounded down; negative if there is none. */
-    long left(long lease, Limit limit) throws Trouble, InterruptedException;
+    long left(long lease, Deadline limit) throws Trouble, InterruptedException;
 
     /** Sends a proof of life. */
     Beat beat(long lease);
@@ -205,7 +206,7 @@ interface Wire extends AutoCloseable {
      *
      * @return whether all servers that were reached are known to leave the leases of a new leader alone
      */
-    boolean probe(String prefix, Limit limit) throws Trouble, InterruptedException;
+    boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException;
 
     /** The server versions that {@link #probe} found. */
     default Set<String> versions() {

@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.etcd.LineWatches.Place;
+import dev.mortise.lock.internal.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -37,12 +38,12 @@ class LineWatchesTest {
         }
 
         @Override
-        public boolean begun(Limit limit) {
+        public boolean begun(Deadline limit) {
             return true;
         }
 
         @Override
-        public boolean await(Limit limit) {
+        public boolean await(Deadline limit) {
             throw new AssertionError("it tells of each");
         }
 
@@ -74,7 +75,7 @@ class LineWatchesTest {
     }
 
     private static boolean isTurn(Place place) throws InterruptedException {
-        return place.await(Limit.interruptible(Duration.ZERO));
+        return place.await(Deadline.after(Duration.ZERO));
     }
 
     @Test
@@ -127,7 +128,7 @@ class LineWatchesTest {
         watches.get(0).gone("own", 21);
         watches.get(0).gone("a", 22);
         // For good: it does not wait for the end.
-        assertThat(place.await(Limit.interruptible(Duration.ofDays(1)))).isFalse();
+        assertThat(place.await(Deadline.after(Duration.ofDays(1)))).isFalse();
     }
 
     @Test
@@ -169,7 +170,7 @@ class LineWatchesTest {
         assertThat(second.follows(line(20, "b", "a"))).isTrue();
         watches.get(1).gone("b", 21);
         watches.get(1).to.over();
-        assertThat(second.await(Limit.interruptible(Duration.ofDays(1)))).isFalse();
+        assertThat(second.await(Deadline.after(Duration.ofDays(1)))).isFalse();
         watches.get(1).gone("a", 22);
         assertThat(isTurn(second)).isFalse();
     }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -341,7 +342,7 @@ class ProofTest {
         }
 
         @Override
-        public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Limit limit)
+        public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
                 throws Trouble {
             String own = keys.of(owner);
             if (!seconds.containsKey(lease)) {
@@ -361,7 +362,7 @@ class ProofTest {
         }
 
         @Override
-        public Line look(StoredLayout keys, String owner, long created, boolean here, Limit limit) {
+        public Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit) {
             looksHere.add(here);
             if (onLook != null) {
                 Line seen = new Line(line.get(keys.of(owner)), false, before(keys.of(owner)), revision, term);
@@ -377,14 +378,14 @@ class ProofTest {
         }
 
         @Override
-        public Left leave(StoredLayout keys, String owner, Limit limit) {
+        public Left leave(StoredLayout keys, String owner, Deadline limit) {
             Entry oldest = first();
             Entry own = line.remove(keys.of(owner));
             return new Left(own, oldest, first(), term, false);
         }
 
         @Override
-        public Found find(List<String> keys, Limit limit) {
+        public Found find(List<String> keys, Deadline limit) {
             Runnable first = onFind;
             if (first != null) {
                 onFind = null;
@@ -395,19 +396,19 @@ class ProofTest {
         }
 
         @Override
-        public Entry oldest(StoredLayout keys, Limit limit) {
+        public Entry oldest(StoredLayout keys, Deadline limit) {
             return first();
         }
 
         @Override
-        public Granted grant(long length, Limit limit) {
+        public Granted grant(long length, Deadline limit) {
             long id = 100L + ++grants;
             seconds.put(id, length);
             return new Granted(id, length);
         }
 
         @Override
-        public void revoke(long lease, Limit limit) throws Trouble {
+        public void revoke(long lease, Deadline limit) throws Trouble {
             if (loseRevoking) {
                 throw Trouble.late("scripted", true, null);
             }
@@ -425,7 +426,7 @@ class ProofTest {
         }
 
         @Override
-        public long left(long lease, Limit limit) {
+        public long left(long lease, Deadline limit) {
             return seconds.getOrDefault(lease, -1L);
         }
 
@@ -441,12 +442,12 @@ class ProofTest {
         public Watching watch(String key) {
             return new Watching() {
                 @Override
-                public boolean begun(Limit limit) {
+                public boolean begun(Deadline limit) {
                     return true;
                 }
 
                 @Override
-                public boolean await(Limit limit) {
+                public boolean await(Deadline limit) {
                     onWatch.run();
                     return true;
                 }
@@ -470,13 +471,13 @@ class ProofTest {
             Consumer<Departures> tells = onFollow;
             return new Watching() {
                 @Override
-                public boolean begun(Limit limit) {
+                public boolean begun(Deadline limit) {
                     tells.accept(to);
                     return true;
                 }
 
                 @Override
-                public boolean await(Limit limit) {
+                public boolean await(Deadline limit) {
                     throw new AssertionError("it tells of each");
                 }
 
@@ -493,7 +494,7 @@ class ProofTest {
         }
 
         @Override
-        public boolean probe(String prefix, Limit limit) {
+        public boolean probe(String prefix, Deadline limit) {
             return true;
         }
 

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Deadline;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.util.ArrayList;
@@ -96,7 +97,7 @@ final class Link {
      * @return an answer to each; an error that the server answered is a {@link JedisDataException} among them
      * @throws JedisConnectionException if not all answers came; the connection is of no use then
      */
-    List<Object> exchange(Wait wait, List<CommandArguments> requests) {
+    List<Object> exchange(Deadline wait, List<CommandArguments> requests) {
         long left = wait.left();
         if (left <= 0) {
             throw new JedisConnectionException("no time is left for the request");
@@ -134,7 +135,7 @@ final class Link {
     }
 
     /** The same for one request; an error that the server answered is thrown. */
-    Object exchange(Wait wait, CommandArguments request) {
+    Object exchange(Deadline wait, CommandArguments request) {
         Object answer = exchange(wait, List.of(request)).get(0);
         if (answer instanceof JedisDataException e) {
             throw e;
@@ -143,7 +144,7 @@ final class Link {
     }
 
     /** By its digest, and by its text where the server does not have it. An error that it answers is thrown. */
-    Object run(Wait wait, Script script, List<String> keys, List<String> arguments) {
+    Object run(Deadline wait, Script script, List<String> keys, List<String> arguments) {
         Object answer = exchange(wait, List.of(script.run(keys, arguments))).get(0);
         if (answer instanceof redis.clients.jedis.exceptions.JedisNoScriptException) {
             answer = exchange(wait, List.of(script.runByText(keys, arguments))).get(0);
@@ -155,7 +156,7 @@ final class Link {
     }
 
     /** Whether the server answers on it. */
-    boolean isAlive(Wait wait) {
+    boolean isAlive(Deadline wait) {
         try {
             // An error is an answer, too: the user need not have the right to ask.
             List<Object> unused = exchange(wait, List.of(new CommandArguments(Protocol.Command.PING)));

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Deadline;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
@@ -32,7 +33,7 @@ final class Probe {
         this.cluster = cluster;
     }
 
-    void look(Link link, Wait wait) throws Trouble {
+    void look(Link link, Deadline wait) throws Trouble {
         List<Object> answers = link.exchange(
                 wait,
                 List.of(

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -134,7 +135,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     /** Looks whether the store can be used at all; closes this if not. */
     RedisBackend probed(Probe probe) {
         boolean fine = false;
-        try (Wait wait = Wait.uninterruptible(context.callTimeout())) {
+        try (Deadline wait = Deadline.uninterruptible(context.callTimeout())) {
             Collection<HostAndPort> all = servers.all(wait);
             // One that hangs leaves the others their share.
             Duration share = all.size() == 1
@@ -176,7 +177,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void look(Probe probe, HostAndPort at, Wait wait) throws Trouble, InterruptedException {
+    private void look(Probe probe, HostAndPort at, Deadline wait) throws Trouble, InterruptedException {
         Link link = servers.open(at, wait);
         try {
             probe.look(link, wait);
@@ -250,7 +251,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                     Duration most = context.callTimeout().compareTo(Duration.ofNanos(left)) < 0
                             ? context.callTimeout()
                             : Duration.ofNanos(left);
-                    if (!hints.awaitHeard(place, Wait.interruptible(most))) {
+                    if (!hints.awaitHeard(place, Deadline.after(most))) {
                         requireOpen(keys, claim, inLine);
                         // The caller's own pauses are better than a sleep until the lease ends.
                         if (!inLine) {
@@ -264,7 +265,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                 // A key ends after its last millisecond.
                 long comesBack =
                         (Long) answer < 0 ? NO_PLACE : rest.plusMillis(1).toNanos();
-                long token = hints.await(place, Wait.interruptible(Duration.ofNanos(left)), comesBack);
+                long token = hints.await(place, Deadline.after(Duration.ofNanos(left)), comesBack);
                 if (Thread.interrupted()) {
                     throw new InterruptedException();
                 }
@@ -379,7 +380,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                     Servers.Lane.ACQUIRES,
                     slot(keys),
                     // The last of several questions has no more time than a single one would have had.
-                    Wait.interruptible(Duration.ofNanos(
+                    Deadline.after(Duration.ofNanos(
                             Math.max(1, Math.min(callTimeout, end - System.nanoTime() + callTimeout)))),
                     (link, wait) -> {
                         long since = context.nanoTime();
@@ -428,7 +429,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** Over the connection of the acquire. If that fails it is the caller's: it releases after every exception. */
-    private void giveBack(Link link, Wait wait, StoredLayout keys, Claim claim) {
+    private void giveBack(Link link, Deadline wait, StoredLayout keys, Claim claim) {
         try {
             Object unused = released(link, wait, keys, claim.owner());
         } catch (JedisException e) {
@@ -436,7 +437,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void requireReplicas(Link link, Wait wait, StoredLayout keys, Claim claim, String what) throws Trouble {
+    private void requireReplicas(Link link, Deadline wait, StoredLayout keys, Claim claim, String what) throws Trouble {
         if (replicas == 0) {
             return;
         }
@@ -469,7 +470,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** Half of the time that is left is for giving back. */
-    private long waitForReplicas(Link link, Wait wait) {
+    private long waitForReplicas(Link link, Deadline wait) {
         long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
         Object answer = link.exchange(
                 wait, new CommandArguments(Protocol.Command.WAIT).add(replicas).add(millis));
@@ -508,7 +509,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     @Override
     public Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
-        try (Wait wait = Wait.uninterruptible(context.callTimeout())) {
+        try (Deadline wait = Deadline.uninterruptible(context.callTimeout())) {
             Map<HostAndPort, List<Asked>> groups = new LinkedHashMap<>();
             Trouble failure = null;
             for (Grant grant : grants) {
@@ -536,12 +537,12 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** When most have answered, those that have not by some time later are left unknown: the others must not wait. */
-    private void renewInParallel(Collection<List<Asked>> groups, Wait wait, Answers answers)
+    private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
             throws Trouble, InterruptedException {
         CountDownLatch left = new CountDownLatch(groups.size());
         for (List<Asked> group : groups) {
             servers.aside(() -> {
-                try (Wait own = Wait.uninterruptible(Duration.ofNanos(Math.max(1, wait.left())))) {
+                try (Deadline own = Deadline.uninterruptible(Duration.ofNanos(Math.max(1, wait.left())))) {
                     renew(group, own, answers);
                 } catch (Trouble e) {
                     answers.failed(e);
@@ -556,7 +557,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         while (left.getCount() > 0 && wait.left() > 0 && !servers.isClosed()) {
             if (left.getCount() < groups.size() && most > 0) {
                 // At least one server is well, and so are its answers.
-                boolean unused = wait.part(context.callTimeout().dividedBy(4)).forResult(left, servers::isClosed);
+                boolean unused = wait.part(context.callTimeout().dividedBy(4)).await(left::await, servers::isClosed);
                 return;
             }
             wait.pause(TimeUnit.MILLISECONDS.toNanos(1));
@@ -598,14 +599,14 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** These are at one server; or some are elsewhere by now, where it says so. */
-    private void renew(List<Asked> group, Wait wait, Answers answers) throws Trouble, InterruptedException {
+    private void renew(List<Asked> group, Deadline wait, Answers answers) throws Trouble, InterruptedException {
         Elsewhere elsewhere = new Elsewhere();
         renew(group, null, wait, answers, elsewhere);
         if (elsewhere.isNone()) {
             return;
         }
         // Those that were answered must not wait for long.
-        Wait some = wait.part(context.callTimeout().dividedBy(4));
+        Deadline some = wait.part(context.callTimeout().dividedBy(4));
         for (List<Asked> moved : elsewhere.moved.values()) {
             follow(moved, null, some, answers);
         }
@@ -615,7 +616,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** Once; who is sent on again is left unknown, and asked for with the next renewal. */
-    private void follow(List<Asked> group, @Nullable HostAndPort first, Wait wait, Answers answers)
+    private void follow(List<Asked> group, @Nullable HostAndPort first, Deadline wait, Answers answers)
             throws InterruptedException {
         try {
             renew(group, first, wait, answers, new Elsewhere());
@@ -645,7 +646,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void renew(List<Asked> group, @Nullable HostAndPort first, Wait wait, Answers answers, Elsewhere elsewhere)
+    private void renew(
+            List<Asked> group, @Nullable HostAndPort first, Deadline wait, Answers answers, Elsewhere elsewhere)
             throws Trouble, InterruptedException {
         List<List<Asked>> batches = batches(group);
         servers.call(Servers.Lane.RENEWALS, group.get(0).slot(), first, wait, (link, limit) -> {
@@ -700,7 +702,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     }
 
     /** One exchange; a second one with the text of the script for the runs before which the server did not have it. */
-    private static List<Object> renewed(Link link, Wait wait, List<List<Asked>> batches) {
+    private static List<Object> renewed(Link link, Deadline wait, List<List<Asked>> batches) {
         List<Object> answers = new ArrayList<>(link.exchange(
                 wait, batches.stream().map(batch -> renewal(batch, false)).toList()));
         List<Integer> again = new ArrayList<>();
@@ -810,7 +812,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
      *
      * @return a number, or text: what the script says
      */
-    private Object released(Link link, Wait wait, StoredLayout keys, String owner) {
+    private Object released(Link link, Deadline wait, StoredLayout keys, String owner) {
         List<String> names = releaseKeys(keys, owner);
         List<String> words = releaseWords(keys, owner);
         Object told = null;
@@ -920,7 +922,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     /** An interrupt neither shortens nor fails it; the thread finds itself interrupted afterwards. */
     private <T> T uninterrupted(String tried, StoredLayout keys, Servers.Exchange<T> exchange) {
-        try (Wait wait = Wait.uninterruptible(context.callTimeout())) {
+        try (Deadline wait = Deadline.uninterruptible(context.callTimeout())) {
             return servers.call(Servers.Lane.OTHERS, slot(keys), wait, exchange);
         } catch (Trouble e) {
             throw failed(tried, e);

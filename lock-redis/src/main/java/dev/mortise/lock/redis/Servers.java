@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -156,7 +157,7 @@ final class Servers implements AutoCloseable {
 
     /** What a call does with its connection. */
     interface Exchange<T> {
-        T on(Link link, Wait wait) throws Trouble, InterruptedException;
+        T on(Link link, Deadline wait) throws Trouble, InterruptedException;
     }
 
     /**
@@ -164,7 +165,7 @@ final class Servers implements AutoCloseable {
      *
      * @throws Trouble if there was no usable answer
      */
-    <T> T call(Lane lane, int slot, Wait wait, Exchange<T> exchange) throws Trouble, InterruptedException {
+    <T> T call(Lane lane, int slot, Deadline wait, Exchange<T> exchange) throws Trouble, InterruptedException {
         return call(lane, slot, null, wait, exchange);
     }
 
@@ -173,7 +174,7 @@ final class Servers implements AutoCloseable {
      *
      * @param first null for the one that keeps it
      */
-    <T> T call(Lane lane, int slot, @Nullable HostAndPort first, Wait wait, Exchange<T> exchange)
+    <T> T call(Lane lane, int slot, @Nullable HostAndPort first, Deadline wait, Exchange<T> exchange)
             throws Trouble, InterruptedException {
         HostAndPort asked = first;
         boolean moved = false;
@@ -188,7 +189,7 @@ final class Servers implements AutoCloseable {
             boolean asking = asked != null;
             asked = null;
             boolean sent = false;
-            if (!wait.forPermit(server.lane(lane), () -> closed)) {
+            if (!server.lane(lane).tryAcquire() && !wait.await(server.lane(lane)::tryAcquire, () -> closed)) {
                 throw closed
                         ? closed()
                         : new Trouble(
@@ -263,7 +264,7 @@ final class Servers implements AutoCloseable {
     }
 
     /** The server that keeps this slot. */
-    HostAndPort locate(int slot, Wait wait) throws Trouble, InterruptedException {
+    HostAndPort locate(int slot, Deadline wait) throws Trouble, InterruptedException {
         HostAndPort known = layout.known(slot);
         if (known != null) {
             return known;
@@ -285,7 +286,7 @@ final class Servers implements AutoCloseable {
         }
     }
 
-    Collection<HostAndPort> all(Wait wait) throws Trouble, InterruptedException {
+    Collection<HostAndPort> all(Deadline wait) throws Trouble, InterruptedException {
         try {
             return aside(wait, layout::all, found -> {});
         } catch (JedisDataException e) {
@@ -299,7 +300,7 @@ final class Servers implements AutoCloseable {
         return servers.computeIfAbsent(at, Server::new);
     }
 
-    private Link link(Server server, Wait wait) throws Trouble, InterruptedException {
+    private Link link(Server server, Deadline wait) throws Trouble, InterruptedException {
         for (Link link = server.idle.pollFirst(); link != null; link = server.idle.pollFirst()) {
             if (System.nanoTime() - link.used < FRESH || link.isAlive(wait)) {
                 return link;
@@ -316,7 +317,7 @@ final class Servers implements AutoCloseable {
      * A connection for hints, to any server: what is published at one is told by all. Where the first cannot be reached, to
      * another: a Cluster goes on naming one that is down. To be given back.
      */
-    Link openForHints(Wait wait) throws Trouble, InterruptedException {
+    Link openForHints(Deadline wait) throws Trouble, InterruptedException {
         HostAndPort any = another(null);
         HostAndPort first = any == null ? locate(ThreadLocalRandom.current().nextInt(StoredLayout.SLOTS), wait) : any;
         HostAndPort second = another(first);
@@ -349,7 +350,7 @@ final class Servers implements AutoCloseable {
     }
 
     /** A connection that is nobody else's. To be given back. */
-    Link open(HostAndPort at, Wait wait) throws Trouble, InterruptedException {
+    Link open(HostAndPort at, Deadline wait) throws Trouble, InterruptedException {
         try {
             return open(server(at), wait);
         } catch (JedisDataException e) {
@@ -360,7 +361,7 @@ final class Servers implements AutoCloseable {
         }
     }
 
-    private Link open(Server server, Wait wait) throws Trouble, InterruptedException {
+    private Link open(Server server, Deadline wait) throws Trouble, InterruptedException {
         return aside(wait, () -> openNow(server), this::giveBack);
     }
 
@@ -488,7 +489,7 @@ final class Servers implements AutoCloseable {
     }
 
     /** Runs work on another thread while this one waits. */
-    <T> T aside(Wait wait, Work<T> work, Late<T> late) throws Trouble, InterruptedException {
+    <T> T aside(Deadline wait, Work<T> work, Late<T> late) throws Trouble, InterruptedException {
         Result<T> result = new Result<>();
         Runnable task = () -> {
             T value = null;
@@ -511,7 +512,7 @@ final class Servers implements AutoCloseable {
         }
         boolean came = false;
         try {
-            came = wait.forResult(result.there, () -> closed);
+            came = wait.await(result.there::await, () -> closed);
         } finally {
             if (!came && !result.abandon()) {
                 // It came at the last moment.

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -218,7 +219,7 @@ final class Subscriber {
     }
 
     /** Until messages come. False if there is no connection for them, or no time. */
-    boolean awaitHeard(Place place, Wait wait) throws InterruptedException {
+    boolean awaitHeard(Place place, Deadline wait) throws InterruptedException {
         Topic topic = place.topic;
         start();
         send();
@@ -226,7 +227,7 @@ final class Subscriber {
         try {
             long before = failures;
             while (!topic.acknowledged && !closed && failures == before && wait.left() > 0) {
-                wait.forSignal(topic.changed, Long.MAX_VALUE);
+                wait.awaitSignal(topic.changed, Long.MAX_VALUE);
             }
             return topic.acknowledged;
         } finally {
@@ -257,7 +258,7 @@ final class Subscriber {
      *
      * @return the token of what he was given since his last question; or 0
      */
-    long await(Place place, Wait wait, long nanos) throws InterruptedException {
+    long await(Place place, Deadline wait, long nanos) throws InterruptedException {
         long end = System.nanoTime() + Math.min(nanos, Math.max(0, wait.left()));
         mutex.lock();
         try {
@@ -267,7 +268,7 @@ final class Subscriber {
                 if (until - now <= 0) {
                     break;
                 }
-                wait.forSignal(place.topic.changed, until - now);
+                wait.awaitSignal(place.topic.changed, until - now);
             }
             return place.token;
         } finally {
@@ -287,14 +288,14 @@ final class Subscriber {
     /** All waits end. Gives them so long to leave their lines. */
     void close(Duration grace) {
         Session current;
-        try (Wait wait = Wait.uninterruptible(grace)) {
+        try (Deadline wait = Deadline.uninterruptible(grace)) {
             mutex.lock();
             try {
                 closed = true;
                 current = session;
                 topics.values().forEach(Topic::hint);
                 while (!places.isEmpty() && wait.left() > 0) {
-                    wait.forSignal(left, Long.MAX_VALUE);
+                    wait.awaitSignal(left, Long.MAX_VALUE);
                 }
             } finally {
                 mutex.unlock();
@@ -477,7 +478,7 @@ final class Subscriber {
         boolean worked = false;
         try {
             Link link;
-            try (Wait wait = Wait.uninterruptible(Duration.ofNanos(callTimeout))) {
+            try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
                 link = servers.openForHints(wait);
             }
             made = new Session(link);

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Protocol.Acquisition;
@@ -231,25 +232,21 @@ final class RedlockBackend implements LockBackend, ServerVersions {
 
     /** Waits for something that the protocol ends by itself; through interrupts, which belong to acquire. */
     private <T> T await(String tried, CompletableFuture<T> future) {
-        boolean interrupted = false;
-        long end = context.nanoTime() + nanos(context.callTimeout());
-        try {
-            while (true) {
-                try {
-                    return future.get(Math.max(0, end - context.nanoTime()), TimeUnit.NANOSECONDS);
-                } catch (InterruptedException e) {
-                    interrupted = true;
-                } catch (TimeoutException e) {
-                    throw new LockStoreException(
-                            store, tried + ": no decision in time", "find out why this client is slow", true, e);
-                } catch (ExecutionException e) {
-                    throw failure(tried, e);
-                }
+        try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+            T result = deadline.await(future);
+            if (result == null) {
+                throw new LockStoreException(
+                        store,
+                        tried + ": no decision in time",
+                        "find out why this client is slow",
+                        true,
+                        new TimeoutException());
             }
-        } finally {
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
+            return result;
+        } catch (ExecutionException e) {
+            throw failure(tried, e);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
         }
     }
 
