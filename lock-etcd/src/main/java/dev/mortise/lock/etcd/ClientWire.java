@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.KeyValue;
@@ -82,9 +83,10 @@ final class ClientWire implements Wire {
         return answer.getKvs().isEmpty() ? null : entry(answer.getKvs().get(0));
     }
 
-    private <T> T call(Supplier<CompletableFuture<T>> request, Deadline limit) throws Trouble, InterruptedException {
+    private <T> T call(Supplier<CompletableFuture<T>> request, Deadline limit)
+            throws StoreFailure, InterruptedException {
         if (closed) {
-            throw Trouble.closed();
+            throw StoreFailure.closed();
         }
         long number = numbers.incrementAndGet();
         try {
@@ -103,12 +105,12 @@ final class ClientWire implements Wire {
     }
 
     /** What jetcd answers. */
-    static <T> T answer(CompletableFuture<T> future, Deadline limit) throws Trouble, InterruptedException {
+    static <T> T answer(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             T answer = limit.await(future);
             if (answer == null) {
                 boolean unused = future.cancel(true);
-                throw Trouble.late(SHOWN, true, null);
+                throw Failures.late(SHOWN, true, null);
             }
             return answer;
         } catch (ExecutionException e) {
@@ -117,9 +119,9 @@ final class ClientWire implements Wire {
         }
     }
 
-    private static Trouble trouble(Throwable failure) {
+    private static StoreFailure trouble(Throwable failure) {
         if (failure instanceof java.util.concurrent.CancellationException) {
-            return new Trouble("this client of the store was closed", "open another", true, failure);
+            return new StoreFailure("this client of the store was closed", "open another", true, failure);
         }
         Throwable inner = failure;
         if (failure instanceof EtcdException && failure.getCause() != null) {
@@ -129,7 +131,7 @@ final class ClientWire implements Wire {
         if (said.contains("requested lease not found")) {
             return new LeaseGone(failure);
         }
-        return Trouble.of(inner, SHOWN, true, Trouble.Kind.OWN);
+        return Failures.of(inner, SHOWN, true, Failures.Kind.OWN);
     }
 
     private static GetOption line(StoredLayout keys, GetOption.SortOrder order, int many, long latest, boolean here) {
@@ -150,7 +152,7 @@ final class ClientWire implements Wire {
     /** jetcd compares no ranges: whether anybody is there is asked before, and seen again after. */
     @Override
     public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         String own = keys.of(owner);
         if (ifFree) {
             Entry oldest = oldest(keys, limit);
@@ -192,7 +194,7 @@ final class ClientWire implements Wire {
 
     @Override
     public Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
                         .txn()
@@ -215,7 +217,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Deadline limit) throws StoreFailure, InterruptedException {
         TxnResponse answer = call(
                 () -> client.getKVClient()
                         .txn()
@@ -237,7 +239,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException {
+    public Found find(List<String> keys, Deadline limit) throws StoreFailure, InterruptedException {
         Op[] reads =
                 keys.stream().map(key -> Op.get(bytes(key), GetOption.DEFAULT)).toArray(Op[]::new);
         TxnResponse answer = call(() -> client.getKVClient().txn().Then(reads).commit(), limit);
@@ -247,7 +249,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws StoreFailure, InterruptedException {
         return first(call(
                 () -> client.getKVClient()
                         .get(bytes(keys.start()), line(keys, GetOption.SortOrder.ASCEND, 1, 0, false)),
@@ -255,13 +257,13 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException {
+    public Granted grant(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
         var answer = call(() -> client.getLeaseClient().grant(seconds), limit);
         return new Granted(answer.getID(), answer.getTTL());
     }
 
     @Override
-    public void revoke(long lease, Deadline limit) throws Trouble, InterruptedException {
+    public void revoke(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             Object unused = call(() -> client.getLeaseClient().revoke(lease), limit);
         } catch (LeaseGone e) {
@@ -277,7 +279,7 @@ final class ClientWire implements Wire {
     }
 
     @Override
-    public long left(long lease, Deadline limit) throws Trouble, InterruptedException {
+    public long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         return call(() -> client.getLeaseClient().timeToLive(lease, LeaseOption.DEFAULT), limit)
                 .getTTL();
     }
@@ -417,7 +419,7 @@ final class ClientWire implements Wire {
 
     /** Whether its user may read here; where its servers are, and so of which version, only the client knows. */
     @Override
-    public boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException {
+    public boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
         Object unused = call(
                 () -> client.getKVClient()
                         .get(

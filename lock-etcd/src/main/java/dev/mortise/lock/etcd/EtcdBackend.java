@@ -4,6 +4,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -197,7 +198,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             guarantees = guarantees(Duration.ofSeconds(shortest.seconds()), failsOver);
             fine = true;
             return this;
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed("open", e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -247,8 +248,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         return wire.shown();
     }
 
-    private LockStoreException failed(String tried, Trouble e) {
-        return new LockStoreException(wire.shown(), tried + ": " + e.getMessage(), e.advice, e.effect, e);
+    private LockStoreException failed(String tried, StoreFailure e) {
+        return e.toException(wire.shown(), tried);
     }
 
     /** In whole seconds, as etcd counts them. */
@@ -308,19 +309,16 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     return granted;
                 }
             }
-            throw Trouble.late(wire.shown(), true, null);
-        } catch (Trouble e) {
-            if (!e.effect && !seat.isUnsure() && seat.created() == 0) {
+            throw Failures.late(wire.shown(), true, null);
+        } catch (StoreFailure e) {
+            if (!e.mayHaveTakenEffect() && !seat.isUnsure() && seat.created() == 0) {
                 LeasePool.Lease lease = seat.take();
                 if (lease != null) {
                     pool.giveBack(lease);
                 }
                 seats.remove(keys.of(claim.owner()));
             }
-            boolean left = e.effect || seat.isUnsure() || seat.created() != 0;
-            throw failed(
-                    tried,
-                    left == e.effect ? e : new Trouble(String.valueOf(e.getMessage()), e.advice, left, e.getCause()));
+            throw failed(tried, e.orEffect(seat.isUnsure() || seat.created() != 0));
         } catch (InterruptedException e) {
             withdraw(claim, keys, seat);
             throw e;
@@ -332,7 +330,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     /** Sends the own key; again with another lease if the first one has ended. */
     private Wire.Line enter(Claim claim, StoredLayout keys, Seat seat, long seconds, boolean ifFree, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         for (int i = 0; ; i++) {
             LeasePool.Lease lease = seat.lease();
             if (lease == null) {
@@ -341,7 +339,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             boolean before = seat.isUnsure();
             if (!seat.enters(lease)) {
                 pool.giveBack(lease);
-                throw new Trouble("this owner was released before", "make a new claim for a new attempt", false, null);
+                throw StoreFailure.alreadyReleased();
             }
             Wire.Line line;
             long sent = System.nanoTime();
@@ -355,8 +353,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     throw e;
                 }
                 continue;
-            } catch (Trouble e) {
-                if (!e.effect && !before) {
+            } catch (StoreFailure e) {
+                if (!e.mayHaveTakenEffect() && !before) {
                     seat.sure();
                 }
                 throw e;
@@ -390,14 +388,14 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * @return null if the claim has ended meanwhile; the seat then has no lease
      */
     private @Nullable Attempt granted(Claim claim, StoredLayout keys, Seat seat, long created, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
             throw new IllegalStateException("granted without a lease: " + keys);
         }
         while (lease.age(context.nanoTime()) > lease.nanos() / 2) {
             if (limit.isOver()) {
-                throw Trouble.late(wire.shown(), true, null);
+                throw Failures.late(wire.shown(), true, null);
             }
             Wire.Line line = look(claim, keys, seat, false, limit);
             if (line.own() == null || line.own().created() != created) {
@@ -408,7 +406,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         return Attempt.granted(claim.granted(lease.length(), created, lease.since()));
     }
 
-    private static Attempt held(Wire.@Nullable Entry by) throws Trouble {
+    private static Attempt held(Wire.@Nullable Entry by) throws StoreFailure {
         // What is left is less, and to ask for it would be one more round trip.
         return by == null
                 ? Attempt.held(PAUSE)
@@ -417,7 +415,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     /** Leaves the line, because the time is over. */
     private Attempt giveUp(Claim claim, StoredLayout keys, Seat seat, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         Wire.Left left = wire.leave(keys, claim.owner(), limit);
         forget(keys.of(claim.owner()), seat, left, limit);
         Wire.Entry oldest = left.oldest();
@@ -431,7 +429,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             if (seat.lease() != null) {
                 forget(keys.of(claim.owner()), seat, wire.leave(keys, claim.owner(), limit), limit);
             }
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             LOG.log(Level.DEBUG, "leaving the line after an interrupt", e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -444,7 +442,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * @param left what was removed; null if no key was ever made
      */
     private void forget(String key, Seat seat, Wire.@Nullable Left left, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = seat.take();
         if (lease != null) {
             Wire.Entry own = left == null ? null : left.own();
@@ -459,7 +457,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Ends the lease that was taken from this seat; which has it again if that fails. */
-    private void end(Seat seat, LeasePool.Lease lease, Deadline limit) throws Trouble, InterruptedException {
+    private void end(Seat seat, LeasePool.Lease lease, Deadline limit) throws StoreFailure, InterruptedException {
         boolean ended = false;
         try {
             wire.revoke(lease.id, limit);
@@ -471,7 +469,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void end(Seat seat, Deadline limit) throws Trouble, InterruptedException {
+    private void end(Seat seat, Deadline limit) throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = seat.take();
         if (lease != null) {
             end(seat, lease, limit);
@@ -487,7 +485,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * @return null if it was not to be: then {@link #await} looks for itself
      */
     private @Nullable Attempt follow(Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, Deadline whole)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         Wire.Entry next = entered.ahead();
         if (next == null || seats.containsKey(next.key())) {
             return null; // The release of one of this client tells more, and sooner.
@@ -496,8 +494,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         if (entered.revision() != 0) {
             try (LineWatches.Place place = lines.join(keys, keys.of(claim.owner()))) {
                 attempt = place == null ? null : follow(claim, keys, seat, entered, place, whole);
-            } catch (Trouble e) {
-                if (!e.isPassing()) {
+            } catch (StoreFailure e) {
+                if (!e.isUnavailable()) {
                     throw e;
                 }
             }
@@ -511,7 +509,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     private @Nullable Attempt follow(
             Claim claim, StoredLayout keys, Seat seat, Wire.Line entered, LineWatches.Place place, Deadline whole)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         Deadline patience = whole.part(whole.left() - budget.toNanos());
         if (!place.begun(patience.part(budget.toNanos()))) {
             return null;
@@ -533,7 +531,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private Attempt await(Claim claim, StoredLayout keys, Seat seat, long seconds, Wire.Entry first, Deadline whole)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         Wire.Entry ahead = first;
         // What is left of the patience; the rest of the whole is for leaving.
         Deadline patience = whole.part(whole.left() - budget.toNanos());
@@ -551,7 +549,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                         return giveUp(claim, keys, seat, whole);
                     }
                     if (wire.isClosed()) {
-                        throw Trouble.closed();
+                        throw StoreFailure.closed();
                     }
                     Wire.Line line = passed(keys.of(claim.owner()), ahead, seat, patience.part(budget.toNanos()));
                     if (line == null) {
@@ -593,7 +591,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     }
                     told = watch.await(patience.part(untilBeat(seat)));
                 }
-            } catch (Trouble e) {
+            } catch (StoreFailure e) {
                 long now = System.nanoTime();
                 if (patience.isOver()) {
                     return giveUp(claim, keys, seat, whole);
@@ -602,7 +600,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     troubled = now;
                 }
                 // As long as the own place in the line may be there, the store may come back.
-                if (!e.isPassing()
+                if (!e.isUnavailable()
                         || now - troubled > Math.max(budget.toNanos(), TimeUnit.SECONDS.toNanos(seconds))
                         || seat.isUnsure()) {
                     throw e;
@@ -654,7 +652,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      * still lives it cannot say; that is counted from the last proof.
      */
     private Wire.Line look(Claim claim, StoredLayout keys, Seat seat, boolean told, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = seat.lease();
         if (lease == null) {
             return new Wire.Line(null, false, null, 0);
@@ -680,7 +678,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private Wire.Line again(Claim claim, StoredLayout keys, Seat seat, long seconds, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         // With it goes the key, should it be there after all.
         end(seat, limit);
         return enter(claim, keys, seat, seconds, false, limit);
@@ -756,9 +754,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                         .toList();
             }
             if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
-                throw Trouble.late(wire.shown(), true, null);
+                throw Failures.late(wire.shown(), true, null);
             }
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             if (live.isEmpty() && ended.isEmpty()) {
                 throw failed(tried, e);
             }
@@ -782,7 +780,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Looks at their keys. At least at some, or it throws. */
-    private void lookAt(List<Asked> all, Deadline limit) throws Trouble, InterruptedException {
+    private void lookAt(List<Asked> all, Deadline limit) throws StoreFailure, InterruptedException {
         all.forEach(each -> each.seen = false);
         for (int from = 0; from < all.size(); from += BATCH) {
             List<Asked> some = all.subList(from, Math.min(all.size(), from + BATCH));
@@ -795,7 +793,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                     each.entry = there.get(each.key);
                     each.term = found.term();
                 }
-            } catch (Trouble e) {
+            } catch (StoreFailure e) {
                 if (from == 0) {
                     throw e;
                 }
@@ -842,7 +840,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private interface Removal {
-        Wire.Left of(StoredLayout keys, Seat seat, Deadline limit) throws Trouble, InterruptedException;
+        Wire.Left of(StoredLayout keys, Seat seat, Deadline limit) throws StoreFailure, InterruptedException;
     }
 
     private boolean release(Claim claim, Removal removal) {
@@ -864,12 +862,13 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             forget(key, seat, left, limit);
             Wire.Entry own = left.own();
             if (own == null && left.again()) {
-                throw new Trouble("an earlier request had no answer, and may have ended it", "ask again", true, null);
+                throw new StoreFailure(
+                        "an earlier request had no answer, and may have ended it", "ask again", true, null);
             }
             return own != null
                     && left.oldest() != null
                     && own.key().equals(left.oldest().key());
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed(tried, e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -885,12 +884,12 @@ final class EtcdBackend implements LockBackend, ServerVersions {
      */
     private Wire.Left pass(
             Claim claim, StoredLayout keys, Seat seat, Claim next, Consumer<Attempt> passed, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = null;
         if (seat.created() != 0 && next.lease().compareTo(LONGEST) <= 0) {
             try {
                 lease = pool.take(seconds(next), limit.part(limit.left() / 4));
-            } catch (Trouble e) {
+            } catch (StoreFailure e) {
                 LOG.log(Level.DEBUG, "no lease for the next one, who asks himself", e);
             }
         }
@@ -927,9 +926,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             }
         } catch (Wire.LeaseGone e) {
             gone = true;
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             LOG.log(Level.DEBUG, "a release that was to enter the next one", e);
-            if (!e.effect) {
+            if (!e.mayHaveTakenEffect()) {
                 its.sure();
             }
         }
@@ -937,8 +936,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         if (unsure) {
             try {
                 end(its, limit);
-            } catch (Trouble e) {
-                throw new Trouble(String.valueOf(e.getMessage()), e.advice, true, e);
+            } catch (StoreFailure e) {
+                throw e.orEffect(true);
             }
         } else if (!gone) {
             pool.giveBack(lease);
@@ -963,7 +962,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             long left = left(oldest.lease(), limit);
             return Optional.of(
                     Holder.of(keys.owner(oldest.key()), oldest.created(), Duration.ofSeconds(Math.max(0, left))));
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed("look at " + keys, e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -971,7 +970,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** In seconds; 0 if it has ended since. */
-    private long left(long lease, Deadline limit) throws Trouble, InterruptedException {
+    private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             return wire.left(lease, limit);
         } catch (Wire.LeaseGone e) {

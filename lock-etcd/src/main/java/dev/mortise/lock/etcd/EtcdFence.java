@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
@@ -93,9 +94,9 @@ public final class EtcdFence {
             }
             long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
             return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(token)));
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw new LockStoreException(
-                    ClientWire.SHOWN, "look for the holder of " + keys + ": " + e.getMessage(), e.advice, false, e);
+                    ClientWire.SHOWN, "look for the holder of " + keys + ": " + e.getMessage(), e.advice(), false, e);
         }
     }
 

@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd;
 
 import com.google.protobuf.ByteString;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
@@ -101,7 +102,7 @@ final class GrpcWire implements Wire {
             1, new DefaultThreadFactory("mortise-etcd", true), NioIoHandler.newFactory());
     private final @Nullable String user;
     private final @Nullable String password;
-    private final Trouble.Kind kind;
+    private final Failures.Kind kind;
 
     /** The longest that one server may keep a call to itself where there are others. */
     private final long share;
@@ -145,7 +146,7 @@ final class GrpcWire implements Wire {
         this.shown = shown;
         this.user = user;
         this.password = password;
-        kind = tls == null ? Trouble.Kind.PLAIN : showsIdentity ? Trouble.Kind.IDENTITY : Trouble.Kind.SECURE;
+        kind = tls == null ? Failures.Kind.PLAIN : showsIdentity ? Failures.Kind.IDENTITY : Failures.Kind.SECURE;
         share = callTimeout.toNanos() / 3;
         for (Address address : addresses) {
             NettyChannelBuilder builder = NettyChannelBuilder.forAddress(address.host(), address.port())
@@ -250,7 +251,7 @@ final class GrpcWire implements Wire {
 
     /** One request to one server. */
     private <Q, R> R ask(Server server, MethodDescriptor<Q, R> method, Q request, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         Sent sent = new Sent();
         // Without a deadline, which is a timer for each request: it is cancelled here when its time is over.
         CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(sent);
@@ -261,16 +262,16 @@ final class GrpcWire implements Wire {
             answered = true;
             if (value == null) {
                 boolean unused = answer.cancel(true);
-                throw Trouble.late(server.shown(), sent.maybe, null);
+                throw Failures.late(server.shown(), sent.maybe, null);
             }
             return value;
         } catch (ExecutionException e) {
             answered = true;
             if (closed) {
-                throw new Trouble("this client of the store was closed", "open another", sent.maybe, e.getCause());
+                throw new StoreFailure("this client of the store was closed", "open another", sent.maybe, e.getCause());
             }
             Throwable cause = e.getCause();
-            throw Trouble.of(cause == null ? e : cause, server.shown(), sent.maybe, kind);
+            throw Failures.of(cause == null ? e : cause, server.shown(), sent.maybe, kind);
         } finally {
             if (!answered) {
                 boolean unused = answer.cancel(true);
@@ -284,38 +285,38 @@ final class GrpcWire implements Wire {
      * @param again whether it may be asked for again when it may have been done
      */
     private <Q, R> Reply<R> call(MethodDescriptor<Q, R> method, Q request, boolean again, Deadline limit)
-            throws Trouble, InterruptedException {
-        Trouble met = null;
+            throws StoreFailure, InterruptedException {
+        StoreFailure met = null;
         boolean limbo = false;
         boolean introduced = false;
         long pause = FIRST_PAUSE;
         while (true) {
             if (closed) {
-                throw Trouble.closed();
+                throw StoreFailure.closed();
             }
             int seen = at.get();
             Server server = servers.get(index());
             if (limit.isOver()) {
-                throw Trouble.late(server.shown(), limbo, met);
+                throw Failures.late(server.shown(), limbo, met);
             }
             try {
                 R value = ask(server, method, request, servers.size() == 1 ? limit : limit.part(share));
                 return new Reply<>(value, limbo);
-            } catch (Trouble e) {
-                if (e.isStaleToken() && user != null && !introduced) {
+            } catch (StoreFailure e) {
+                if (e instanceof Failures.StaleToken && user != null && !introduced) {
                     introduced = true;
                     introduce(Integer.MAX_VALUE, limit);
                     continue;
                 }
-                if (!e.isPassing()) {
+                if (!e.isUnavailable()) {
                     if (servers.size() == 1 || !isTls(e) || limit.left() < share) {
                         throw e;
                     }
                 }
                 leaveServer(seen);
-                limbo |= e.effect;
+                limbo |= e.mayHaveTakenEffect();
                 met = met != null && limit.isOver() ? met : e;
-                if (e.effect && !again) {
+                if (e.mayHaveTakenEffect() && !again) {
                     throw e;
                 }
                 limit.pause(Math.min(pause, Math.max(0, limit.left() / 2)));
@@ -324,13 +325,13 @@ final class GrpcWire implements Wire {
         }
     }
 
-    private static boolean isTls(Trouble e) {
+    private static boolean isTls(StoreFailure e) {
         return String.valueOf(e.getMessage()).contains("TLS")
                 || String.valueOf(e.getMessage()).contains("certificate");
     }
 
     /** Tells the servers who this is, and gets a token for it. */
-    private void introduce(int tries, Deadline limit) throws Trouble, InterruptedException {
+    private void introduce(int tries, Deadline limit) throws StoreFailure, InterruptedException {
         if (user == null) {
             return;
         }
@@ -338,12 +339,12 @@ final class GrpcWire implements Wire {
                 .setName(user)
                 .setPassword(password == null ? "" : password)
                 .build();
-        Trouble met = null;
+        StoreFailure met = null;
         for (int i = 1; ; i++) {
             int seen = at.get();
             Server server = servers.get(index());
             if (limit.isOver()) {
-                throw Trouble.late(server.shown(), false, met);
+                throw Failures.late(server.shown(), false, met);
             }
             try {
                 token = ask(
@@ -353,12 +354,12 @@ final class GrpcWire implements Wire {
                                 servers.size() == 1 ? limit : limit.part(share))
                         .getToken();
                 return;
-            } catch (Trouble e) {
+            } catch (StoreFailure e) {
                 if (String.valueOf(e.getMessage()).contains("authentication is not enabled")) {
                     LOG.log(Level.WARNING, shown + ": user and password are given, and nobody asks for them");
                     return;
                 }
-                if (!e.isPassing() || i == tries) {
+                if (!e.isUnavailable() || i == tries) {
                     throw e;
                 }
                 met = e;
@@ -436,7 +437,7 @@ final class GrpcWire implements Wire {
 
     @Override
     public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         String own = keys.of(owner);
         Compare.Builder condition = Compare.newBuilder()
                 .setTarget(Compare.CompareTarget.CREATE)
@@ -474,7 +475,7 @@ final class GrpcWire implements Wire {
 
     @Override
     public Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(
                         op(one(keys.of(owner)).toBuilder().setSerializable(here).build()))
@@ -506,7 +507,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException {
+    public Left leave(StoredLayout keys, String owner, Deadline limit) throws StoreFailure, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 .addSuccess(op(oldest(keys, 2)))
                 .addSuccess(removal(keys, owner))
@@ -517,7 +518,7 @@ final class GrpcWire implements Wire {
     @Override
     public Left pass(
             StoredLayout keys, String owner, long created, String next, String value, long lease, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         TxnRequest request = TxnRequest.newBuilder()
                 // Of all keys of a range it holds only if it does of each.
                 .addCompare(Compare.newBuilder()
@@ -542,7 +543,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException {
+    public Found find(List<String> keys, Deadline limit) throws StoreFailure, InterruptedException {
         TxnRequest.Builder request = TxnRequest.newBuilder();
         keys.forEach(key -> request.addSuccess(op(one(key))));
         TxnResponse answer =
@@ -554,12 +555,12 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException {
+    public @Nullable Entry oldest(StoredLayout keys, Deadline limit) throws StoreFailure, InterruptedException {
         return first(call(KVGrpc.getRangeMethod(), oldest(keys, 1), true, limit).value());
     }
 
     @Override
-    public Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException {
+    public Granted grant(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
         LeaseGrantResponse answer = call(
                         LeaseGrpc.getLeaseGrantMethod(),
                         LeaseGrantRequest.newBuilder().setTTL(seconds).build(),
@@ -567,7 +568,7 @@ final class GrpcWire implements Wire {
                         limit)
                 .value();
         if (!answer.getError().isEmpty() || answer.getTTL() <= 0) {
-            throw new Trouble(
+            throw new StoreFailure(
                     "no lease of " + seconds + " s: " + answer.getError(), "see the log of the server", false, null);
         }
         return new Granted(answer.getID(), answer.getTTL());
@@ -578,7 +579,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public void revoke(long lease, Deadline limit) throws Trouble, InterruptedException {
+    public void revoke(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             Reply<?> unused = call(LeaseGrpc.getLeaseRevokeMethod(), revocation(lease), true, limit);
         } catch (LeaseGone e) {
@@ -613,7 +614,7 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public long left(long lease, Deadline limit) throws Trouble, InterruptedException {
+    public long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         return call(
                         LeaseGrpc.getLeaseTimeToLiveMethod(),
                         LeaseTimeToLiveRequest.newBuilder().setID(lease).build(),
@@ -714,7 +715,7 @@ final class GrpcWire implements Wire {
                 LOG.log(
                         Level.DEBUG,
                         shown + ": " + what() + ": "
-                                + Trouble.of(failure, server.shown(), true, kind)
+                                + Failures.of(failure, server.shown(), true, kind)
                                         .getMessage());
                 leaveServer(seen);
             }
@@ -1045,7 +1046,7 @@ final class GrpcWire implements Wire {
 
     /** Each server is looked at by itself; those that cannot be reached are said, as long as one can. */
     @Override
-    public boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException {
+    public boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
         // Each once: what is down is said at once.
         introduce(servers.size(), limit);
         Deadline most = limit.part(limit.left() / 4 * 3);
@@ -1066,7 +1067,7 @@ final class GrpcWire implements Wire {
             most.pause(TimeUnit.MILLISECONDS.toNanos(1));
         }
         Deadline each = limit.part(0);
-        Trouble silent = null;
+        StoreFailure silent = null;
         List<Server> reached = new ArrayList<>();
         List<String> unreached = new ArrayList<>();
         long cluster = 0;
@@ -1076,12 +1077,12 @@ final class GrpcWire implements Wire {
             try {
                 StatusResponse answer = each.await(one.getValue());
                 if (answer == null) {
-                    throw Trouble.late(server.shown(), false, null);
+                    throw Failures.late(server.shown(), false, null);
                 }
                 repaired &= isRepaired(server, answer.getVersion());
                 long its = answer.getHeader().getClusterId();
                 if (!reached.isEmpty() && its != cluster) {
-                    throw new Trouble(
+                    throw new StoreFailure(
                             server.shown() + " and " + reached.get(0).shown() + " belong to two clusters",
                             "name servers of one cluster only",
                             false,
@@ -1091,8 +1092,8 @@ final class GrpcWire implements Wire {
                 reached.add(server);
             } catch (ExecutionException e) {
                 Throwable cause = e.getCause();
-                Trouble trouble = Trouble.of(cause == null ? e : cause, server.shown(), false, kind);
-                if (!trouble.isPassing() && !isTls(trouble)) {
+                StoreFailure trouble = Failures.of(cause == null ? e : cause, server.shown(), false, kind);
+                if (!trouble.isUnavailable() && !isTls(trouble)) {
                     // Who may not ask this may still lock.
                     LOG.log(Level.WARNING, shown + ": version not checked: " + trouble.getMessage());
                     repaired = false;
@@ -1100,9 +1101,9 @@ final class GrpcWire implements Wire {
                     continue;
                 }
                 unreached.add(trouble.getMessage());
-                silent = silent == null || silent.isPassing() ? trouble : silent;
-            } catch (Trouble e) {
-                if (!e.isPassing()) {
+                silent = silent == null || silent.isUnavailable() ? trouble : silent;
+            } catch (StoreFailure e) {
+                if (!e.isUnavailable()) {
                     throw e;
                 }
                 unreached.add(e.getMessage());
@@ -1147,14 +1148,14 @@ final class GrpcWire implements Wire {
         }
     }
 
-    private boolean isRepaired(Server server, String version) throws Trouble {
+    private boolean isRepaired(Server server, String version) throws StoreFailure {
         int[] has = version(version);
         if (has == null) {
             LOG.log(Level.WARNING, shown + ": " + server.shown() + " is of a version that is none: " + version);
             return false;
         }
         if (before(has, new int[] {3, 4, 0})) {
-            throw new Trouble(server.shown() + " is of version " + version, "use etcd 3.4 or later", false, null);
+            throw new StoreFailure(server.shown() + " is of version " + version, "use etcd 3.4 or later", false, null);
         }
         if (versions.add("etcd " + version) && isFaulty(has)) {
             LOG.log(

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -128,7 +129,7 @@ class LeasePool implements AutoCloseable {
      *
      * @param seconds how long
      */
-    Lease take(long seconds, Deadline limit) throws Trouble, InterruptedException {
+    Lease take(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
         while (true) {
             Lease lease = poll(seconds);
             if (lease == null) {
@@ -147,7 +148,7 @@ class LeasePool implements AutoCloseable {
     }
 
     /** A new one, whatever is idle. */
-    Lease make(long seconds, Deadline limit) throws Trouble, InterruptedException {
+    Lease make(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
         long since = ticker.getAsLong();
         Wire.Granted granted = wire.grant(seconds, limit);
         return new Lease(granted.id(), granted.seconds(), seconds, since);

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.NameEncoding;
+import dev.mortise.lock.internal.StoreFailure;
 import java.util.regex.Pattern;
 
 /**
@@ -81,13 +82,13 @@ final class StoredLayout {
     /**
      * The lease that a value tells, in seconds.
      *
-     * @throws Trouble if it is of another format
+     * @throws StoreFailure if it is of another format
      */
-    static long seconds(String value) throws Trouble {
+    static long seconds(String value) throws StoreFailure {
         if (VALUES.matcher(value).matches()) {
             return Long.parseLong(value.substring(FORMAT.length()));
         }
-        throw new Trouble(
+        throw new StoreFailure(
                 "what is stored for this name is not of format 1, the only one that this client knows: "
                         + dev.mortise.lock.spi.Claim.printable(
                                 value.length() > 20 ? value.substring(0, 20) + "..." : value),

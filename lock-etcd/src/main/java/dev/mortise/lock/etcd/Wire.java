@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -144,7 +145,7 @@ interface Wire extends AutoCloseable {
      * @throws LeaseGone if there is no such lease; nothing was done
      */
     Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
-            throws Trouble, InterruptedException;
+            throws StoreFailure, InterruptedException;
 
     /**
      * Looks at the own entry, and at the one next before it.
@@ -152,10 +153,10 @@ interface Wire extends AutoCloseable {
      * @param here as one server has it, which may be behind: what it answers of the term proves nothing then
      */
     Line look(StoredLayout keys, String owner, long created, boolean here, Deadline limit)
-            throws Trouble, InterruptedException;
+            throws StoreFailure, InterruptedException;
 
     /** Removes the own entry. Asked again without an answer. */
-    Left leave(StoredLayout keys, String owner, Deadline limit) throws Trouble, InterruptedException;
+    Left leave(StoredLayout keys, String owner, Deadline limit) throws StoreFailure, InterruptedException;
 
     /**
      * Removes the own entry and, if nobody else is in the line, makes one for another owner in the same step: it is then the
@@ -169,27 +170,27 @@ interface Wire extends AutoCloseable {
      */
     default @Nullable Left pass(
             StoredLayout keys, String owner, long created, String next, String value, long lease, Deadline limit)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         return null;
     }
 
     /** Those of these keys that are there. A read that a majority stands behind. */
-    Found find(List<String> keys, Deadline limit) throws Trouble, InterruptedException;
+    Found find(List<String> keys, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** The oldest of a name. */
     @Nullable
-    Entry oldest(StoredLayout keys, Deadline limit) throws Trouble, InterruptedException;
+    Entry oldest(StoredLayout keys, Deadline limit) throws StoreFailure, InterruptedException;
 
-    Granted grant(long seconds, Deadline limit) throws Trouble, InterruptedException;
+    Granted grant(long seconds, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** Ends a lease, with all keys on it; also fine if there is none. */
-    void revoke(long lease, Deadline limit) throws Trouble, InterruptedException;
+    void revoke(long lease, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** The same; nobody waits for it. */
     CompletableFuture<?> revokeSoon(long lease);
 
     /** What is left of a lease in whole seconds, rounded down; negative if there is none. */
-    long left(long lease, Deadline limit) throws Trouble, InterruptedException;
+    long left(long lease, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** Sends a proof of life. */
     Beat beat(long lease);
@@ -206,7 +207,7 @@ interface Wire extends AutoCloseable {
      *
      * @return whether all servers that were reached are known to leave the leases of a new leader alone
      */
-    boolean probe(String prefix, Deadline limit) throws Trouble, InterruptedException;
+    boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** The server versions that {@link #probe} found. */
     default Set<String> versions() {
@@ -219,7 +220,7 @@ interface Wire extends AutoCloseable {
     void close();
 
     /** There is no such lease. */
-    final class LeaseGone extends Trouble {
+    final class LeaseGone extends StoreFailure {
         private static final long serialVersionUID = 1;
 
         LeaseGone(@Nullable Throwable cause) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -343,7 +344,7 @@ class ProofTest {
 
         @Override
         public Line enter(StoredLayout keys, String owner, String value, long lease, boolean ifFree, Deadline limit)
-                throws Trouble {
+                throws StoreFailure {
             String own = keys.of(owner);
             if (!seconds.containsKey(lease)) {
                 throw new LeaseGone(null);
@@ -353,7 +354,7 @@ class ProofTest {
                 line.put(own, new Entry(own, value, ++revision, lease));
             }
             if (loseEntering) {
-                throw Trouble.late("scripted", true, null);
+                throw Failures.late("scripted", true, null);
             }
             Entry oldest = first();
             return onFollow == null
@@ -408,9 +409,9 @@ class ProofTest {
         }
 
         @Override
-        public void revoke(long lease, Deadline limit) throws Trouble {
+        public void revoke(long lease, Deadline limit) throws StoreFailure {
             if (loseRevoking) {
-                throw Trouble.late("scripted", true, null);
+                throw Failures.late("scripted", true, null);
             }
             revoked.add(lease);
             seconds.remove(lease);

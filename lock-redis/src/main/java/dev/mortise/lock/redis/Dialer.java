@@ -152,7 +152,7 @@ final class Dialer implements Servers.Opener {
                         "give its users passwords, then set protected-mode to no",
                         e);
             }
-            if (!message.startsWith("ERR") && !Trouble.code(e).equals("NOPERM")) {
+            if (!message.startsWith("ERR") && !Failures.code(e).equals("NOPERM")) {
                 throw e;
             }
             // It need not know the name.

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.StoreFailure;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -80,11 +81,11 @@ final class Layouts {
 
         void add(HostAndPort server, JedisException failure) {
             if (failure instanceof JedisDataException answer) {
-                Trouble trouble = Trouble.answered(answer);
+                StoreFailure trouble = Failures.answered(answer);
                 add(server, String.valueOf(trouble.getMessage()), trouble.advice());
                 return;
             }
-            Trouble trouble = Trouble.disconnected(failure, false, server.toString());
+            StoreFailure trouble = Failures.disconnected(failure, false, server.toString());
             boolean known = failure instanceof Dialer.Refused;
             add(server, String.valueOf(trouble.getMessage()), known ? trouble.advice() : null);
         }
@@ -204,7 +205,7 @@ final class Layouts {
                         "give the name that stands in sentinel.conf (SENTINEL MASTERS lists all)");
             } catch (JedisDataException e) {
                 String message = String.valueOf(e.getMessage());
-                String advice = switch (Trouble.code(e)) {
+                String advice = switch (Failures.code(e)) {
                     case "NOAUTH", "WRONGPASS" -> "give the options sentinel-user and sentinel-password";
                     case "NOPERM" -> "let the user at the sentinels run sentinel|get-master-addr-by-name";
                     default -> message.startsWith("ERR unknown command") ? "it is no sentinel: use redis://" : null;
@@ -228,7 +229,7 @@ final class Layouts {
                 reasons.add(named, e);
             } catch (JedisException e) {
                 String what = String.valueOf(
-                        Trouble.disconnected(e, false, named.toString()).getMessage());
+                        Failures.disconnected(e, false, named.toString()).getMessage());
                 reasons.add(
                         named,
                         "the sentinels name " + named + ": " + what,

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
@@ -33,7 +34,7 @@ final class Probe {
         this.cluster = cluster;
     }
 
-    void look(Link link, Deadline wait) throws Trouble {
+    void look(Link link, Deadline wait) throws StoreFailure {
         List<Object> answers = link.exchange(
                 wait,
                 List.of(
@@ -42,8 +43,8 @@ final class Probe {
         String server = String.valueOf(link.server.at);
         if (!(answers.get(0) instanceof byte[] info)) {
             if (answers.get(0) instanceof JedisDataException e) {
-                if (!Trouble.code(e).equals("NOPERM")) {
-                    throw Trouble.answered(e);
+                if (!Failures.code(e).equals("NOPERM")) {
+                    throw Failures.answered(e);
                 }
                 LOG.log(
                         Level.WARNING,
@@ -82,10 +83,10 @@ final class Probe {
         return facts;
     }
 
-    private static void requireMaster(String server, Map<String, String> facts) throws Trouble {
+    private static void requireMaster(String server, Map<String, String> facts) throws StoreFailure {
         String role = facts.getOrDefault("role", "master");
         if (!role.equals("master")) {
-            throw new Trouble(
+            throw new StoreFailure(
                     server + " is a replica of " + facts.get("master_host") + ":" + facts.get("master_port"),
                     "give the address of the master, or redis+sentinel://",
                     false,
@@ -93,9 +94,9 @@ final class Probe {
         }
     }
 
-    private void requireAllSlots(String server, Map<String, String> facts) throws Trouble {
+    private void requireAllSlots(String server, Map<String, String> facts) throws StoreFailure {
         if (!cluster && "1".equals(facts.get("cluster_enabled"))) {
-            throw new Trouble(
+            throw new StoreFailure(
                     server + " belongs to a Cluster, and keeps some of the names only",
                     "use redis+cluster://",
                     false,
@@ -104,12 +105,12 @@ final class Probe {
     }
 
     /** Before 6.2, scripts and ACLs are not what this builds on. Valkey tells a version of Redis, too. */
-    private static void requireVersion(String server, Map<String, String> facts) throws Trouble {
+    private static void requireVersion(String server, Map<String, String> facts) throws StoreFailure {
         String version = facts.getOrDefault("redis_version", "");
         String[] parts = version.split("\\.", -1);
         try {
             if (parts.length >= 2 && Integer.parseInt(parts[0]) * 1000 + Integer.parseInt(parts[1]) < 6002) {
-                throw new Trouble(
+                throw new StoreFailure(
                         server + " is of version " + version, "use Redis 6.2 or later, or Valkey", false, null);
             }
         } catch (NumberFormatException e) {
@@ -117,10 +118,10 @@ final class Probe {
         }
     }
 
-    private static void requireKeepsKeys(String server, Map<String, String> facts) throws Trouble {
+    private static void requireKeepsKeys(String server, Map<String, String> facts) throws StoreFailure {
         String policy = facts.getOrDefault("maxmemory_policy", "noeviction").toLowerCase(Locale.ROOT);
         if (!policy.equals("noeviction")) {
-            throw new Trouble(
+            throw new StoreFailure(
                     server + " has the maxmemory-policy " + policy + ", and throws locks away when its memory is full",
                     "set maxmemory-policy to noeviction, or keep locks in a server of their own",
                     false,
@@ -128,10 +129,10 @@ final class Probe {
         }
     }
 
-    private void requireReplicas(String server, Map<String, String> facts) throws Trouble {
+    private void requireReplicas(String server, Map<String, String> facts) throws StoreFailure {
         String connected = facts.getOrDefault("connected_slaves", "");
         if (replicas > 0 && connected.matches("\\d{1,9}") && Integer.parseInt(connected) < replicas) {
-            throw new Trouble(
+            throw new StoreFailure(
                     server + " has " + connected + " replicas, fewer than the " + replicas + " asked for",
                     "add replicas, or ask for fewer (replicas)",
                     false,

@@ -3,6 +3,7 @@ package dev.mortise.lock.redis;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -142,13 +143,13 @@ final class RedisBackend implements LockBackend, ServerVersions {
                     ? context.callTimeout()
                     : context.callTimeout().dividedBy(Math.min(4, all.size() + 1));
             int looked = 0;
-            Trouble silent = null;
+            StoreFailure silent = null;
             for (HostAndPort each : all) {
                 try {
                     look(probe, each, wait.part(share));
                     looked++;
-                } catch (Trouble e) {
-                    if (!e.isSilence()) {
+                } catch (StoreFailure e) {
+                    if (!e.isUnavailable()) {
                         throw e;
                     }
                     silent = e;
@@ -166,7 +167,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
             versions = probe.versions();
             fine = true;
             return this;
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed("open", e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -177,14 +178,14 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void look(Probe probe, HostAndPort at, Deadline wait) throws Trouble, InterruptedException {
+    private void look(Probe probe, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
         Link link = servers.open(at, wait);
         try {
             probe.look(link, wait);
         } catch (JedisDataException e) {
-            throw Trouble.answered(e);
+            throw Failures.answered(e);
         } catch (JedisException e) {
-            throw Trouble.disconnected(e, false, at.toString());
+            throw Failures.disconnected(e, false, at.toString());
         } finally {
             servers.giveBack(link);
         }
@@ -406,7 +407,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                         requireReplicas(link, wait, keys, claim, "the lock");
                         return grant;
                     });
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             if (inLine && e.mayHaveTakenEffect()) {
                 noteUnanswered(claim.owner());
             }
@@ -416,7 +417,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                 interrupted.initCause(e);
                 throw interrupted;
             }
-            throw failed(tried, e, inLine || e.mayHaveTakenEffect());
+            throw failed(tried, e.orEffect(inLine));
         }
     }
 
@@ -437,7 +438,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void requireReplicas(Link link, Deadline wait, StoredLayout keys, Claim claim, String what) throws Trouble {
+    private void requireReplicas(Link link, Deadline wait, StoredLayout keys, Claim claim, String what)
+            throws StoreFailure {
         if (replicas == 0) {
             return;
         }
@@ -458,7 +460,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "release of a grant with too few replicas", e);
         }
-        throw new Trouble(
+        throw new StoreFailure(
                 acknowledged + " of " + replicas + " replicas acknowledged " + what + " in time, which "
                         + (undone ? "was given back" : "is being given back")
                         + (error == null ? "" : ": " + error.getMessage()),
@@ -477,22 +479,21 @@ final class RedisBackend implements LockBackend, ServerVersions {
         return (Long) answer;
     }
 
-    private static long token(Object answer, String tried) throws Trouble {
+    private static long token(Object answer, String tried) throws StoreFailure {
         if (answer instanceof byte[] text) {
             return Long.parseLong(text(text));
         }
         String what = answer instanceof List<?> list && !list.isEmpty() ? text(list.get(0)) : "";
         throw switch (what) {
-            case "released" ->
-                new Trouble("this owner was released before", "make a new claim for a new attempt", false, null);
+            case "released" -> StoreFailure.alreadyReleased();
             case "format" -> otherFormat(text(((List<?>) answer).get(1)));
-            default -> new Trouble("an answer without sense to " + tried, "see what answers there", true, null);
+            default -> new StoreFailure("an answer without sense to " + tried, "see what answers there", true, null);
         };
     }
 
-    private static Trouble otherFormat(String value) {
+    private static StoreFailure otherFormat(String value) {
         String shown = Claim.printable(value.length() > 20 ? value.substring(0, 20) + "..." : value);
-        return new Trouble(
+        return new StoreFailure(
                 "what is stored for this name is not of format 1, the only one that this client knows: " + shown,
                 "let all users of this store have the same version of Mortise, or choose another prefix",
                 false,
@@ -511,14 +512,14 @@ final class RedisBackend implements LockBackend, ServerVersions {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
         try (Deadline wait = Deadline.uninterruptible(context.callTimeout())) {
             Map<HostAndPort, List<Asked>> groups = new LinkedHashMap<>();
-            Trouble failure = null;
+            StoreFailure failure = null;
             for (Grant grant : grants) {
                 StoredLayout keys = StoredLayout.of(prefix, grant.name());
                 int slot = slot(keys);
                 try {
                     groups.computeIfAbsent(servers.locate(slot, wait), at -> new ArrayList<>())
                             .add(new Asked(grant, keys, slot));
-                } catch (Trouble e) {
+                } catch (StoreFailure e) {
                     failure = e;
                 }
             }
@@ -529,7 +530,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                 renewInParallel(groups.values(), wait, answers);
             }
             return answers.result(failure, grants.size());
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed(tried, e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -538,13 +539,13 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     /** When most have answered, those that have not by some time later are left unknown: the others must not wait. */
     private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         CountDownLatch left = new CountDownLatch(groups.size());
         for (List<Asked> group : groups) {
             servers.aside(() -> {
                 try (Deadline own = Deadline.uninterruptible(Duration.ofNanos(Math.max(1, wait.left())))) {
                     renew(group, own, answers);
-                } catch (Trouble e) {
+                } catch (StoreFailure e) {
                     answers.failed(e);
                 } catch (InterruptedException e) {
                     throw new IllegalStateException(e);
@@ -570,7 +571,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     private static final class Answers {
         private final List<Grant> live = new ArrayList<>();
         private final List<Grant> ended = new ArrayList<>();
-        private @Nullable Trouble failure;
+        private @Nullable StoreFailure failure;
 
         synchronized void live(Grant grant) {
             live.add(grant);
@@ -580,26 +581,28 @@ final class RedisBackend implements LockBackend, ServerVersions {
             ended.add(grant);
         }
 
-        synchronized void failed(Trouble trouble) {
+        synchronized void failed(StoreFailure trouble) {
             failure = trouble;
         }
 
         /**
          * What is known.
          *
-         * @throws Trouble if nothing is known of any
+         * @throws StoreFailure if nothing is known of any
          */
-        synchronized Renewal result(@Nullable Trouble other, int asked) throws Trouble {
+        synchronized Renewal result(@Nullable StoreFailure other, int asked) throws StoreFailure {
             if (live.isEmpty() && ended.isEmpty() && asked > 0) {
-                Trouble why = failure == null ? other : failure;
-                throw why != null ? why : new Trouble("no answer in time", "check that the servers answer", true, null);
+                StoreFailure why = failure == null ? other : failure;
+                throw why != null
+                        ? why
+                        : new StoreFailure("no answer in time", "check that the servers answer", true, null);
             }
             return Renewal.of(live, ended);
         }
     }
 
     /** These are at one server; or some are elsewhere by now, where it says so. */
-    private void renew(List<Asked> group, Deadline wait, Answers answers) throws Trouble, InterruptedException {
+    private void renew(List<Asked> group, Deadline wait, Answers answers) throws StoreFailure, InterruptedException {
         Elsewhere elsewhere = new Elsewhere();
         renew(group, null, wait, answers, elsewhere);
         if (elsewhere.isNone()) {
@@ -620,7 +623,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
             throws InterruptedException {
         try {
             renew(group, first, wait, answers, new Elsewhere());
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             answers.failed(e);
         }
     }
@@ -648,7 +651,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     private void renew(
             List<Asked> group, @Nullable HostAndPort first, Deadline wait, Answers answers, Elsewhere elsewhere)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         List<List<Asked>> batches = batches(group);
         servers.call(Servers.Lane.RENEWALS, group.get(0).slot(), first, wait, (link, limit) -> {
             long since = context.nanoTime();
@@ -782,7 +785,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                 passed.accept(
                         Attempt.granted(next.granted(Duration.ofMillis(lease), Long.parseLong(text(token)), since)));
             } else if (both.get(1) instanceof JedisDataException e
-                    && Trouble.answered(e).mayHaveTakenEffect()) {
+                    && Failures.answered(e).mayHaveTakenEffect()) {
                 Object unused = released(link, wait, keys, next.owner());
             } // Else nothing was granted; he asks himself, and is told why.
             Object answer = both.get(0);
@@ -924,7 +927,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     private <T> T uninterrupted(String tried, StoredLayout keys, Servers.Exchange<T> exchange) {
         try (Deadline wait = Deadline.uninterruptible(context.callTimeout())) {
             return servers.call(Servers.Lane.OTHERS, slot(keys), wait, exchange);
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed(tried, e);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
@@ -956,12 +959,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         return (length.compareTo(most) < 0 ? length : most).toNanos();
     }
 
-    private LockStoreException failed(String tried, Trouble trouble) {
-        return failed(tried, trouble, trouble.mayHaveTakenEffect());
-    }
-
-    private LockStoreException failed(String tried, Trouble trouble, boolean effect) {
-        return new LockStoreException(
-                store, tried + ": " + trouble.getMessage(), trouble.advice(), effect, trouble.getCause());
+    private LockStoreException failed(String tried, StoreFailure trouble) {
+        return trouble.toException(store, tried);
     }
 }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -157,15 +158,15 @@ final class Servers implements AutoCloseable {
 
     /** What a call does with its connection. */
     interface Exchange<T> {
-        T on(Link link, Deadline wait) throws Trouble, InterruptedException;
+        T on(Link link, Deadline wait) throws StoreFailure, InterruptedException;
     }
 
     /**
      * Runs an exchange with the server of this slot.
      *
-     * @throws Trouble if there was no usable answer
+     * @throws StoreFailure if there was no usable answer
      */
-    <T> T call(Lane lane, int slot, Deadline wait, Exchange<T> exchange) throws Trouble, InterruptedException {
+    <T> T call(Lane lane, int slot, Deadline wait, Exchange<T> exchange) throws StoreFailure, InterruptedException {
         return call(lane, slot, null, wait, exchange);
     }
 
@@ -175,24 +176,24 @@ final class Servers implements AutoCloseable {
      * @param first null for the one that keeps it
      */
     <T> T call(Lane lane, int slot, @Nullable HostAndPort first, Deadline wait, Exchange<T> exchange)
-            throws Trouble, InterruptedException {
+            throws StoreFailure, InterruptedException {
         HostAndPort asked = first;
         boolean moved = false;
-        Trouble before = null;
+        StoreFailure before = null;
         while (true) {
             Server server;
             try {
                 server = server(asked == null ? locate(slot, wait) : asked);
-            } catch (Trouble e) {
-                throw e.after(before);
+            } catch (StoreFailure e) {
+                throw Failures.after(e, before);
             }
             boolean asking = asked != null;
             asked = null;
             boolean sent = false;
             if (!server.lane(lane).tryAcquire() && !wait.await(server.lane(lane)::tryAcquire, () -> closed)) {
                 throw closed
-                        ? closed()
-                        : new Trouble(
+                        ? StoreFailure.closed()
+                        : new StoreFailure(
                                 "all connections to " + server.at + " were busy",
                                 "look for a slow or hanging server",
                                 false,
@@ -209,7 +210,7 @@ final class Servers implements AutoCloseable {
             } catch (JedisMovedDataException e) {
                 layout.moved(slot, server.at, e.getTargetNode());
                 if (!layout.changes() || wait.left() <= PAUSE) {
-                    throw Trouble.answered(e);
+                    throw Failures.answered(e);
                 }
                 if (moved) {
                     // Two servers that do not agree yet, and send from one to the other.
@@ -217,10 +218,10 @@ final class Servers implements AutoCloseable {
                 }
                 moved = true;
             } catch (JedisDataException e) {
-                if (!layout.changes() || !NOT_THE_MASTER.contains(Trouble.code(e)) || wait.left() <= PAUSE) {
-                    throw Trouble.answered(e);
+                if (!layout.changes() || !NOT_THE_MASTER.contains(Failures.code(e)) || wait.left() <= PAUSE) {
+                    throw Failures.answered(e);
                 }
-                before = before == null ? Trouble.answered(e) : before;
+                before = before == null ? Failures.answered(e) : before;
                 layout.forget(server.at);
                 // Its other connections are to a server that others have left, too.
                 dropIdle(server);
@@ -232,11 +233,11 @@ final class Servers implements AutoCloseable {
                 dropIdle(server);
                 layout.forget(server.at);
                 if (closed) {
-                    throw sent ? Trouble.disconnected(e, true, server.at.toString()) : closed();
+                    throw sent ? Failures.disconnected(e, true, server.at.toString()) : StoreFailure.closed();
                 }
-                Trouble trouble = Trouble.disconnected(e, sent, server.at.toString());
+                StoreFailure trouble = Failures.disconnected(e, sent, server.at.toString());
                 if (sent || !layout.changes() || wait.left() <= PAUSE) {
-                    throw trouble.after(before);
+                    throw Failures.after(trouble, before);
                 }
                 before = before == null ? trouble : before;
                 wait.pause(PAUSE);
@@ -244,7 +245,7 @@ final class Servers implements AutoCloseable {
                 if (link != null) {
                     link.kill();
                 }
-                throw new Trouble("an answer without sense from " + server.at, "see what answers there", sent, e);
+                throw new StoreFailure("an answer without sense from " + server.at, "see what answers there", sent, e);
             } finally {
                 if (link != null) {
                     link.asking = false;
@@ -255,30 +256,26 @@ final class Servers implements AutoCloseable {
         }
     }
 
-    private static Trouble closed() {
-        return new Trouble("this client of the store was closed", "open another", false, null);
-    }
-
     boolean isClosed() {
         return closed;
     }
 
     /** The server that keeps this slot. */
-    HostAndPort locate(int slot, Deadline wait) throws Trouble, InterruptedException {
+    HostAndPort locate(int slot, Deadline wait) throws StoreFailure, InterruptedException {
         HostAndPort known = layout.known(slot);
         if (known != null) {
             return known;
         }
-        Trouble before = null;
+        StoreFailure before = null;
         while (true) {
             try {
                 return aside(wait, () -> layout.lookUp(slot), found -> {});
             } catch (JedisDataException e) {
-                throw Trouble.answered(e);
+                throw Failures.answered(e);
             } catch (JedisException e) {
-                Trouble trouble = Trouble.disconnected(e, false, "the servers");
+                StoreFailure trouble = Failures.disconnected(e, false, "the servers");
                 if (wait.left() <= PAUSE) {
-                    throw trouble.after(before);
+                    throw Failures.after(trouble, before);
                 }
                 before = before == null ? trouble : before;
                 wait.pause(PAUSE);
@@ -286,13 +283,13 @@ final class Servers implements AutoCloseable {
         }
     }
 
-    Collection<HostAndPort> all(Deadline wait) throws Trouble, InterruptedException {
+    Collection<HostAndPort> all(Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return aside(wait, layout::all, found -> {});
         } catch (JedisDataException e) {
-            throw Trouble.answered(e);
+            throw Failures.answered(e);
         } catch (JedisException e) {
-            throw Trouble.disconnected(e, false, "the servers");
+            throw Failures.disconnected(e, false, "the servers");
         }
     }
 
@@ -300,7 +297,7 @@ final class Servers implements AutoCloseable {
         return servers.computeIfAbsent(at, Server::new);
     }
 
-    private Link link(Server server, Deadline wait) throws Trouble, InterruptedException {
+    private Link link(Server server, Deadline wait) throws StoreFailure, InterruptedException {
         for (Link link = server.idle.pollFirst(); link != null; link = server.idle.pollFirst()) {
             if (System.nanoTime() - link.used < FRESH || link.isAlive(wait)) {
                 return link;
@@ -317,7 +314,7 @@ final class Servers implements AutoCloseable {
      * A connection for hints, to any server: what is published at one is told by all. Where the first cannot be reached, to
      * another: a Cluster goes on naming one that is down. To be given back.
      */
-    Link openForHints(Deadline wait) throws Trouble, InterruptedException {
+    Link openForHints(Deadline wait) throws StoreFailure, InterruptedException {
         HostAndPort any = another(null);
         HostAndPort first = any == null ? locate(ThreadLocalRandom.current().nextInt(StoredLayout.SLOTS), wait) : any;
         HostAndPort second = another(first);
@@ -326,14 +323,14 @@ final class Servers implements AutoCloseable {
         }
         try {
             return open(first, wait.part(Duration.ofNanos(Math.max(1, wait.left() / 2))));
-        } catch (Trouble e) {
-            if (!e.isSilence() || closed) {
+        } catch (StoreFailure e) {
+            if (!e.isUnavailable() || closed) {
                 throw e;
             }
             try {
                 return open(second, wait);
-            } catch (Trouble again) {
-                throw again.after(e);
+            } catch (StoreFailure again) {
+                throw Failures.after(again, e);
             }
         }
     }
@@ -350,18 +347,18 @@ final class Servers implements AutoCloseable {
     }
 
     /** A connection that is nobody else's. To be given back. */
-    Link open(HostAndPort at, Deadline wait) throws Trouble, InterruptedException {
+    Link open(HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return open(server(at), wait);
         } catch (JedisDataException e) {
-            throw Trouble.answered(e);
+            throw Failures.answered(e);
         } catch (JedisException e) {
             layout.forget(at);
-            throw Trouble.disconnected(e, false, at.toString());
+            throw Failures.disconnected(e, false, at.toString());
         }
     }
 
-    private Link open(Server server, Deadline wait) throws Trouble, InterruptedException {
+    private Link open(Server server, Deadline wait) throws StoreFailure, InterruptedException {
         return aside(wait, () -> openNow(server), this::giveBack);
     }
 
@@ -473,11 +470,11 @@ final class Servers implements AutoCloseable {
     }
 
     /** On another thread, which ends by itself. */
-    void aside(Runnable work) throws Trouble {
+    void aside(Runnable work) throws StoreFailure {
         try {
             aside.execute(work);
         } catch (RejectedExecutionException e) {
-            throw closed();
+            throw StoreFailure.closed();
         }
     }
 
@@ -489,7 +486,7 @@ final class Servers implements AutoCloseable {
     }
 
     /** Runs work on another thread while this one waits. */
-    <T> T aside(Deadline wait, Work<T> work, Late<T> late) throws Trouble, InterruptedException {
+    <T> T aside(Deadline wait, Work<T> work, Late<T> late) throws StoreFailure, InterruptedException {
         Result<T> result = new Result<>();
         Runnable task = () -> {
             T value = null;
@@ -508,7 +505,7 @@ final class Servers implements AutoCloseable {
         try {
             aside.execute(task);
         } catch (RejectedExecutionException e) {
-            throw closed();
+            throw StoreFailure.closed();
         }
         boolean came = false;
         try {
@@ -524,7 +521,7 @@ final class Servers implements AutoCloseable {
         }
         if (!came) {
             if (closed) {
-                throw closed();
+                throw StoreFailure.closed();
             }
             throw new JedisConnectionException("no connection in time");
         }

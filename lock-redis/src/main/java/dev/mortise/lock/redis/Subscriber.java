@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -444,7 +445,7 @@ final class Subscriber {
             boolean worked = false;
             try {
                 worked = subscribe();
-            } catch (RuntimeException | Trouble | InterruptedException e) {
+            } catch (RuntimeException | StoreFailure | InterruptedException e) {
                 boolean refused = e instanceof JedisDataException && !told;
                 told |= refused;
                 LOG.log(
@@ -473,7 +474,7 @@ final class Subscriber {
     }
 
     /** Returns when nobody is left who wants hints; true if there was a connection. */
-    private boolean subscribe() throws Trouble, InterruptedException {
+    private boolean subscribe() throws StoreFailure, InterruptedException {
         Session made = null;
         boolean worked = false;
         try {

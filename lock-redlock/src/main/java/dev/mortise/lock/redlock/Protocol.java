@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Look;
@@ -103,28 +104,6 @@ final class Protocol {
 
     /** The answer to a renewal: states in the order of the claims, and the reading of the ticker that leases count from. */
     record Renewal(long since, List<State> states) {}
-
-    /** Too few servers answered, or could vote. */
-    static final class Unavailable extends Exception {
-        private static final long serialVersionUID = 1;
-
-        private final String advice;
-        private final boolean mayHaveTakenEffect;
-
-        Unavailable(String what, String advice, boolean mayHaveTakenEffect) {
-            super(what);
-            this.advice = advice;
-            this.mayHaveTakenEffect = mayHaveTakenEffect;
-        }
-
-        String advice() {
-            return advice;
-        }
-
-        boolean mayHaveTakenEffect() {
-            return mayHaveTakenEffect;
-        }
-    }
 
     private final List<? extends Node> nodes;
     private final int n;
@@ -298,7 +277,7 @@ final class Protocol {
     /** One attempt of one owner. */
     final class Acquisition {
         /**
-         * Fails with {@link Unavailable}, or with {@link CancellationException} if abandoned. After {@link Unavailable} the
+         * Fails with {@link StoreFailure}, or with {@link CancellationException} if abandoned. After {@link StoreFailure} the
          * caller releases, if it may have taken effect: until then the same owner may be asked for again. In all other
          * cases but a grant the owner is burnt.
          */
@@ -654,7 +633,7 @@ final class Protocol {
                     everywhere(owner);
                 }
             }
-            Unavailable failure = new Unavailable(answers.toString(), advice, may);
+            StoreFailure failure = StoreFailure.unavailable(answers.toString(), advice, may, null);
             return end(() -> outcome.completeExceptionally(failure));
         }
 
@@ -983,7 +962,7 @@ final class Protocol {
             }
 
             @Override
-            public void end(int answers, @Nullable Unavailable silence) {
+            public void end(int answers, @Nullable StoreFailure silence) {
                 List<State> states = new ArrayList<>(yes.length);
                 boolean known = false;
                 long now = ticker.getAsLong();
@@ -1037,7 +1016,7 @@ final class Protocol {
             }
 
             @Override
-            public void end(int answers, @Nullable Unavailable silence) {
+            public void end(int answers, @Nullable StoreFailure silence) {
                 if (silence != null) {
                     result.completeExceptionally(silence);
                 } else {
@@ -1080,7 +1059,7 @@ final class Protocol {
             }
 
             @Override
-            public void end(int answers, @Nullable Unavailable silence) {
+            public void end(int answers, @Nullable StoreFailure silence) {
                 if (silence != null) {
                     result.completeExceptionally(silence);
                 } else {
@@ -1190,7 +1169,7 @@ final class Protocol {
         boolean decided();
 
         /** Called once. With a failure if fewer than a majority answered. */
-        void end(int answers, @Nullable Unavailable silence);
+        void end(int answers, @Nullable StoreFailure silence);
     }
 
     /**
@@ -1206,7 +1185,7 @@ final class Protocol {
         int[] count = {known, known}; // answers, ends
         boolean[] over = new boolean[1];
         Runnable end = () -> {
-            Unavailable failure = null;
+            StoreFailure failure = null;
             int answers;
             synchronized (guard) {
                 if (over[0]) {
@@ -1223,7 +1202,8 @@ final class Protocol {
                         names.add(
                                 nodes.get(i).name() + ": " + (why != null ? why : answered ? "answered" : noAnswer()));
                     }
-                    failure = new Unavailable(names.toString(), "check that the servers run and can be reached", true);
+                    failure = StoreFailure.unavailable(
+                            names.toString(), "check that the servers run and can be reached", true, null);
                 }
             }
             counting.end(answers, failure);
@@ -1429,7 +1409,7 @@ final class Protocol {
                         "check that the servers run and can be reached"));
             }
             // Also where nobody remembers: it notes since when each is known to have lost its memory.
-            Unavailable differ = agree(tally);
+            StoreFailure differ = agree(tally);
             if (differ != null) {
                 return failed(differ);
             }
@@ -1451,8 +1431,8 @@ final class Protocol {
      * Done when enough servers remember. Where too few do, they may be about to be initialised, by this client or another: they
      * are looked at again, a node timeout later.
      */
-    private CompletableFuture<Void> remembered(Tally tally, int looks, Function<Tally, Unavailable> few) {
-        Unavailable differ = agree(tally);
+    private CompletableFuture<Void> remembered(Tally tally, int looks, Function<Tally, StoreFailure> few) {
+        StoreFailure differ = agree(tally);
         if (differ != null) {
             return failed(differ);
         }
@@ -1467,7 +1447,7 @@ final class Protocol {
     }
 
     /** Takes over the terms of those that remember, and sees what they know. */
-    private @Nullable Unavailable agree(Tally tally) {
+    private @Nullable StoreFailure agree(Tally tally) {
         Terms common = tally.terms;
         if (tally.differ) {
             return tally.unavailable(
@@ -1527,7 +1507,7 @@ final class Protocol {
             }
         }
 
-        Unavailable unavailable(String what, String advice) {
+        StoreFailure unavailable(String what, String advice) {
             StringJoiner all = new StringJoiner("; ", what + " (", ")");
             for (int i = 0; i < n; i++) {
                 Object each = found.get(i);
@@ -1536,7 +1516,7 @@ final class Protocol {
                                 ? memory.lost() ? "has no memory" : String.valueOf(memory.terms())
                                 : String.valueOf(each)));
             }
-            return new Unavailable(all.toString(), advice, false);
+            return new StoreFailure(all.toString(), advice, false, null);
         }
 
         boolean sameMarks(Tally other) {
@@ -1653,7 +1633,7 @@ final class Protocol {
                         tally.answers + " of " + n + " servers answered, no majority",
                         "check that the servers run and can be reached"));
             }
-            Unavailable differ = agree(tally);
+            StoreFailure differ = agree(tally);
             if (differ != null) {
                 return failed(differ);
             }

@@ -3,11 +3,11 @@ package dev.mortise.lock.redlock;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Protocol.Acquisition;
 import dev.mortise.lock.redlock.Protocol.Outcome;
 import dev.mortise.lock.redlock.Protocol.State;
-import dev.mortise.lock.redlock.Protocol.Unavailable;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -255,20 +255,15 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     }
 
     static LockStoreException failure(String store, String tried, Throwable cause) {
-        if (cause instanceof Unavailable unavailable) {
-            return new LockStoreException(
-                    store,
-                    tried + ": " + unavailable.getMessage(),
-                    unavailable.advice(),
-                    unavailable.mayHaveTakenEffect(),
-                    null);
+        if (cause instanceof StoreFailure unavailable) {
+            return unavailable.toException(store, tried);
         }
         return new LockStoreException(store, tried + ": " + cause, "report this as a defect", true, cause);
     }
 
     private void requireOpen(String tried) {
         if (closed) {
-            throw new LockStoreException(store, tried + ": the client is closed", "open a new one", false, null);
+            throw StoreFailure.closed().toException(store, tried);
         }
     }
 

@@ -8,6 +8,7 @@ import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Terms;
@@ -286,7 +287,7 @@ class ClockTest {
     @Test
     void noTimeIsNotHeld() throws Exception {
         assertThatThrownBy(() -> outOfTime(Answer.STALE))
-                .hasCauseInstanceOf(Protocol.Unavailable.class)
+                .hasCauseInstanceOf(StoreFailure.class)
                 .hasMessageContaining("nobody was found to hold it");
         assertThat(outOfTime(Answer.HELD)).isInstanceOf(Outcome.Held.class);
     }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Look;
@@ -651,7 +652,7 @@ final class Simulation {
                         + " until " + claim.until / 1000.0);
             } else {
                 log(() -> "c" + c.id + ": not granted " + owner + ": " + (outcome == null ? failure : outcome));
-                if (failure instanceof Protocol.Unavailable unavailable && unavailable.mayHaveTakenEffect()) {
+                if (failure instanceof StoreFailure unavailable && unavailable.mayHaveTakenEffect()) {
                     Claim claim = new Claim();
                     claim.owner = owner;
                     claim.leaseMillis = leaseMillis;

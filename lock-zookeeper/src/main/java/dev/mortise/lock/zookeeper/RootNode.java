@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.zookeeper.Session.Reply;
 import java.nio.charset.StandardCharsets;
@@ -27,16 +28,16 @@ final class RootNode {
      * Looks, and makes what is missing.
      *
      * @return fine, or that the session has ended
-     * @throws Trouble if it is of another format, or the server refuses
+     * @throws StoreFailure if it is of another format, or the server refuses
      */
-    Reply ensure(Session session, long limit) throws Trouble, InterruptedException {
+    Reply ensure(Session session, long limit) throws StoreFailure, InterruptedException {
         byte[] format = StoredLayout.FORMAT.getBytes(StandardCharsets.US_ASCII);
         while (true) {
             Reply root = answer(session.read(paths.root()), limit);
             if (root.isFine()) {
                 String found = root.data();
                 if (!found.equals(StoredLayout.FORMAT)) {
-                    throw new Trouble(
+                    throw new StoreFailure(
                             paths.root() + " is of the format '" + Claim.printable(cut(found))
                                     + "', and this client knows '" + StoredLayout.FORMAT + "' only",
                             "let all users of this store have the same version of Mortise, or choose another path",
@@ -57,12 +58,12 @@ final class RootNode {
             if (root.isToBeSentAgain()) {
                 session.awaitConnected(Math.min(Math.max(1, limit - System.nanoTime()), 100_000_000));
             } else if (!root.isFine() && !root.is(Code.NODEEXISTS)) {
-                throw Trouble.answered(root.code(), paths.root());
+                throw Failures.answered(root.code(), paths.root());
             }
         }
     }
 
-    private Reply make(Session session, byte[] format, long limit) throws Trouble, InterruptedException {
+    private Reply make(Session session, byte[] format, long limit) throws StoreFailure, InterruptedException {
         for (int slash = chroot.indexOf('/', 1); !chroot.isEmpty(); slash = chroot.indexOf('/', slash + 1)) {
             String part = slash < 0 ? chroot : chroot.substring(0, slash);
             Reply there = answer(session.exists(part), limit);
@@ -75,7 +76,7 @@ final class RootNode {
                 if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
                     return there;
                 }
-                throw Trouble.answered(there.code(), part);
+                throw Failures.answered(there.code(), part);
             }
             if (slash < 0) {
                 break;
@@ -88,12 +89,12 @@ final class RootNode {
         return text.length() > 40 ? text.substring(0, 40) + "..." : text;
     }
 
-    private static Reply answer(CompletableFuture<Reply> reply, long limit) throws Trouble, InterruptedException {
+    private static Reply answer(CompletableFuture<Reply> reply, long limit) throws StoreFailure, InterruptedException {
         long left = limit - System.nanoTime();
         try {
             return reply.get(Math.max(0, left), TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            throw Trouble.silence("no answer in time");
+            throw Failures.silence("no answer in time");
         } catch (ExecutionException e) {
             throw new IllegalStateException(e);
         }

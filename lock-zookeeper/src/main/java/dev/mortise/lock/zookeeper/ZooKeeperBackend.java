@@ -2,6 +2,7 @@ package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -150,8 +151,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     long until = last ? limit : System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(asked);
                     if (!get(first.opened(), until)) {
                         throw first.isRefused()
-                                ? Trouble.answered(Code.AUTHFAILED.intValue(), paths.root())
-                                : Trouble.silence("the session ended at once");
+                                ? Failures.answered(Code.AUTHFAILED.intValue(), paths.root())
+                                : Failures.silence("the session ended at once");
                     }
                     Duration shortest = Duration.ofNanos(first.timeout());
                     Reply root = new RootNode(paths, chroot, connector.rights()).ensure(first, limit);
@@ -165,7 +166,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                         }
                         continue;
                     }
-                    throw Trouble.silence(
+                    throw Failures.silence(
                             "no session within " + context.callTimeout().toMillis() + " ms ("
                                     + connector.whyNot((int)
                                             Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
@@ -177,7 +178,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     }
                 }
             }
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw new LockStoreException(store, "open: " + e.getMessage(), e.advice(), false, e);
         } catch (IOException e) {
             throw new LockStoreException(
@@ -258,7 +259,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
     }
 
     /** A session on which a new claim has most of its lease before it. Counts one user of it more. */
-    private Session sessionFor(long lease, long limit) throws Trouble, InterruptedException {
+    private Session sessionFor(long lease, long limit) throws StoreFailure, InterruptedException {
         while (true) {
             Session session;
             lock.lock();
@@ -278,7 +279,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 }
                 session.users.incrementAndGet();
             } catch (IOException e) {
-                throw new Trouble(String.valueOf(e.getMessage()), "see whether the address is right", false, e);
+                throw new StoreFailure(String.valueOf(e.getMessage()), "see whether the address is right", false, e);
             } finally {
                 lock.unlock();
             }
@@ -297,10 +298,10 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     return session;
                 }
                 if (session.isRefused()) {
-                    throw Trouble.answered(Code.AUTHFAILED.intValue(), paths.root());
+                    throw Failures.answered(Code.AUTHFAILED.intValue(), paths.root());
                 }
             } catch (TimeoutException e) {
-                throw new Trouble(
+                throw StoreFailure.unavailable(
                         "no session in time",
                         "check that a majority of the servers runs and can be reached",
                         false,
@@ -311,7 +312,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 }
             }
             if (System.nanoTime() - limit >= 0) {
-                throw new Trouble("sessions end at once", "see the log of the servers", false, null);
+                throw new StoreFailure("sessions end at once", "see the log of the servers", false, null);
             }
         }
     }
@@ -328,9 +329,9 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         return session.proof.end() - now < given(session) / 10 * 6;
     }
 
-    private void requireOpen() throws Trouble {
+    private void requireOpen() throws StoreFailure {
         if (closed) {
-            throw new Trouble("this client of the store was closed", "open another", false, null);
+            throw StoreFailure.closed();
         }
     }
 
@@ -447,21 +448,14 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     throw failed(
                             "acquire",
                             claim.name(),
-                            new Trouble(
+                            new StoreFailure(
                                     "an acquire of this owner is under way",
                                     "make a new claim for a new attempt",
                                     true,
                                     null));
                 }
                 if (known.over) {
-                    throw failed(
-                            "acquire",
-                            claim.name(),
-                            new Trouble(
-                                    "this owner was released before",
-                                    "make a new claim for a new attempt",
-                                    false,
-                                    null));
+                    throw failed("acquire", claim.name(), StoreFailure.alreadyReleased());
                 }
                 known.busy = true;
             }
@@ -473,7 +467,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             Attempt attempt = new Acquire(entry, lease, end, start + callTimeout).run();
             fine = true;
             return attempt;
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             throw failed("acquire", claim.name(), e);
         } finally {
             boolean unused = asking.remove(entry.container, entry);
@@ -520,7 +514,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             this.limit = limit;
         }
 
-        Attempt run() throws Trouble, InterruptedException {
+        Attempt run() throws StoreFailure, InterruptedException {
             boolean withdraw = true;
             try {
                 long until = limit;
@@ -542,11 +536,11 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     leave();
                     long now = System.nanoTime();
                     if (++lost > 20 || (now - limit >= 0 && now - end >= 0)) {
-                        throw Trouble.silence("its place in the queue was lost again and again");
+                        throw Failures.silence("its place in the queue was lost again and again");
                     }
                     until = now - limit < 0 ? limit : earlier(now + callTimeout, end + callTimeout);
                 }
-            } catch (Trouble e) {
+            } catch (StoreFailure e) {
                 withdraw = false;
                 throw e;
             } finally {
@@ -577,7 +571,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         /** Asked again: whether the node of before is still there. */
-        private boolean placeKept() throws Trouble, InterruptedException {
+        private boolean placeKept() throws StoreFailure, InterruptedException {
             Session session = entry.session;
             if (session == null || session.isDead()) {
                 return false;
@@ -588,7 +582,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             return confirm(session, limit);
         }
 
-        private boolean takePlace(long until) throws Trouble, InterruptedException {
+        private boolean takePlace(long until) throws StoreFailure, InterruptedException {
             Session session = sessionFor(lease, until);
             Numbers.Last last = numbers.take(entry.container);
             // If the last one's number told that it was alone, this one's may do so, too.
@@ -610,7 +604,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     : answer(session, create, until);
             for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
                 if (i > 100 || System.nanoTime() - until >= 0) {
-                    throw Trouble.answered(made.code(), entry.container);
+                    throw Failures.answered(made.code(), entry.container);
                 }
                 if (made.is(Code.NONODE)) {
                     made = answer(
@@ -633,13 +627,13 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             if (made.isToBeSentAgain()) {
                 // It may be there or not. It is never made again unless it is certain that it is not.
                 if (!find(session)) {
-                    throw Trouble.silence("the connection broke before the answer came");
+                    throw Failures.silence("the connection broke before the answer came");
                 }
                 return confirm(session, until);
             }
             String path = made.path();
             if (!made.isFine() || path == null) {
-                throw Trouble.answered(made.code(), entry.container);
+                throw Failures.answered(made.code(), entry.container);
             }
             sent = made.sent();
             synchronized (entry) {
@@ -679,25 +673,25 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             return stat != null && stat.getEphemeralOwner() == session.id();
         }
 
-        private boolean queue(Reply children) throws Trouble {
+        private boolean queue(Reply children) throws StoreFailure {
             if (children.is(Code.NONODE) || children.is(Code.SESSIONEXPIRED)) {
                 return false;
             }
             if (!children.isFine()) {
-                throw Trouble.answered(children.code(), entry.container);
+                throw Failures.answered(children.code(), entry.container);
             }
             queue = children.children();
             return true;
         }
 
-        private void requireNotOver() throws Trouble {
+        private void requireNotOver() throws StoreFailure {
             if (entry.over) {
-                throw new Trouble("this owner was released before", "make a new claim for a new attempt", false, null);
+                throw StoreFailure.alreadyReleased();
             }
         }
 
         /** By its name: the node of which nobody told. */
-        private boolean find(Session session) throws Trouble, InterruptedException {
+        private boolean find(Session session) throws StoreFailure, InterruptedException {
             String mine = StoredLayout.last(entry.prefix);
             while (true) {
                 CompletableFuture<Reply> sync = session.sync(entry.container);
@@ -725,7 +719,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         /** A write to the own node, and the queue behind it. False if the node is there no more. */
-        private boolean confirm(Session session, long until) throws Trouble, InterruptedException {
+        private boolean confirm(Session session, long until) throws StoreFailure, InterruptedException {
             String path = entry.path;
             if (path == null) {
                 return false;
@@ -744,7 +738,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 }
                 Stat stat = written.stat();
                 if (!written.isFine()) {
-                    throw Trouble.answered(written.code(), path);
+                    throw Failures.answered(written.code(), path);
                 }
                 synchronized (entry) {
                     if (!isOurs(session, stat)
@@ -768,7 +762,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
          * The queue, as new as what told that somebody has left it. Who has left does not come back, and nobody comes before the
          * own node: an old answer says less, and nothing wrong. False if the node is there no more.
          */
-        private boolean look(Session session, long until) throws Trouble, InterruptedException {
+        private boolean look(Session session, long until) throws StoreFailure, InterruptedException {
             long asked = context.nanoTime();
             Reply children = again(session, () -> session.children(entry.container), until);
             sent = asked;
@@ -776,7 +770,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         /** A grant or a refusal; null if the place was lost. */
-        private @Nullable Attempt inLine() throws Trouble, InterruptedException {
+        private @Nullable Attempt inLine() throws StoreFailure, InterruptedException {
             while (true) {
                 Session session = entry.session;
                 String path = entry.path;
@@ -856,7 +850,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             }
         }
 
-        private Grant granted(Session session) throws Trouble {
+        private Grant granted(Session session) throws StoreFailure {
             long length = given(session);
             long since = earlier(sent, session.proof.end() - length);
             synchronized (entry) {
@@ -869,15 +863,16 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         /** Leaves the queue; only then it is a refusal. */
-        private Attempt refused() throws Trouble, InterruptedException {
+        private Attempt refused() throws StoreFailure, InterruptedException {
             if (!removed(entry, laterOf(limit, end + callTimeout), true)) {
-                throw Trouble.silence("its place in the queue could not be given up");
+                throw Failures.silence("its place in the queue could not be given up");
             }
             return Attempt.held(PAUSE);
         }
 
         /** True when those before are gone, or may be; false when time is over, or the session. */
-        private boolean awaitTurn(Session session, Ahead ahead, String before) throws Trouble, InterruptedException {
+        private boolean awaitTurn(Session session, Ahead ahead, String before)
+                throws StoreFailure, InterruptedException {
             boolean watched = false;
             try {
                 while (true) {
@@ -909,7 +904,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     }
                     if (context.nanoTime() - session.proof.end() > given(session)
                             && context.nanoTime() - session.lastAnswer() > callTimeout) {
-                        throw Trouble.silence("no answer for longer than its session lives");
+                        throw Failures.silence("no answer for longer than its session lives");
                     }
                     try {
                         // Now and then it looks whether there still is a session to wait on.
@@ -933,7 +928,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         /** All in one go. False if the connection broke, or the session has ended. */
-        private boolean watch(Session session, Ahead ahead) throws Trouble, InterruptedException {
+        private boolean watch(Session session, Ahead ahead) throws StoreFailure, InterruptedException {
             Map<String, CompletableFuture<Reply>> asked = new LinkedHashMap<>();
             for (String path : ahead.watched()) {
                 // Not exists(), which would go on watching for a node that never comes.
@@ -946,7 +941,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 } else if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
                     return false;
                 } else if (!there.isFine()) {
-                    throw Trouble.answered(there.code(), each.getKey());
+                    throw Failures.answered(there.code(), each.getKey());
                 } else {
                     tellOfStranger(each.getKey(), there.stat());
                 }
@@ -968,9 +963,9 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
          * Of 2^31 claims: the container must go, which it can when it is empty. Nobody is granted anything by such a number, so
          * it will be.
          */
-        private @Nullable Attempt numbersAreUsedUp(Session session) throws Trouble, InterruptedException {
+        private @Nullable Attempt numbersAreUsedUp(Session session) throws StoreFailure, InterruptedException {
             if (!removed(entry, System.nanoTime() + callTimeout, false)) {
-                throw Trouble.silence("its place in the queue could not be given up");
+                throw Failures.silence("its place in the queue could not be given up");
             }
             Reply reply = answer(session, session.delete(entry.container), System.nanoTime() + callTimeout);
             if (reply.isFine() || reply.is(Code.NONODE)) {
@@ -988,7 +983,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         // -------------------------------------------------------------------------------------------------- answers
 
         private Reply again(Session session, Supplier<CompletableFuture<Reply>> ask, long until)
-                throws Trouble, InterruptedException {
+                throws StoreFailure, InterruptedException {
             while (true) {
                 Reply reply = answer(session, ask.get(), until);
                 if (!reply.isToBeSentAgain()) {
@@ -999,20 +994,20 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
 
         private Reply answer(Session session, CompletableFuture<Reply> reply, long until)
-                throws Trouble, InterruptedException {
+                throws StoreFailure, InterruptedException {
             long asked = context.nanoTime();
             try {
                 return get(reply, until);
             } catch (TimeoutException e) {
                 session.kick(asked);
-                throw Trouble.silence("no answer in time");
+                throw Failures.silence("no answer in time");
             }
         }
 
-        private void waitForConnection(Session session, long until) throws Trouble, InterruptedException {
+        private void waitForConnection(Session session, long until) throws StoreFailure, InterruptedException {
             long left = until - System.nanoTime();
             if (left <= 0) {
-                throw Trouble.silence("no connection in time");
+                throw Failures.silence("no connection in time");
             }
             requireOpen();
             session.awaitConnected(Math.min(left, 100_000_000));
@@ -1157,7 +1152,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
     }
 
     /** Tries until the limit. */
-    private boolean removed(Entry entry, long limit, boolean dropped) throws Trouble, InterruptedException {
+    private boolean removed(Entry entry, long limit, boolean dropped) throws StoreFailure, InterruptedException {
         while (true) {
             Removal removal = tryToRemove(entry, limit, false);
             if (removal != null && removal.known) {
@@ -1186,7 +1181,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private void again(Entry entry, Removal removal, long limit) throws Trouble, InterruptedException {
+    private void again(Entry entry, Removal removal, long limit) throws StoreFailure, InterruptedException {
         Session session = entry.session;
         Code code = Code.get(removal.code);
         boolean broken = code == Code.CONNECTIONLOSS
@@ -1194,7 +1189,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 || code == Code.SESSIONMOVED
                 || code == Code.OPERATIONTIMEOUT;
         if (!broken) {
-            throw Trouble.answered(removal.code, entry.path == null ? entry.container : entry.path);
+            throw Failures.answered(removal.code, entry.path == null ? entry.container : entry.path);
         }
         requireOpen();
         if (session != null) {
@@ -1213,7 +1208,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             if (removed(entry, limit, true)) {
                 return;
             }
-        } catch (Trouble e) {
+        } catch (StoreFailure e) {
             LOG.log(Level.DEBUG, "an acquire that nobody waits for any more is not undone yet", e);
         } catch (InterruptedException e) {
             interrupted = true;
@@ -1229,7 +1224,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         Entry entry = entries.get(claim.owner());
         if (entry == null || !entry.claim.equals(claim)) {
             if (closed) {
-                throw failed("release", claim.name(), closedTrouble());
+                throw failed("release", claim.name(), StoreFailure.closed());
             }
             return false;
         }
@@ -1241,7 +1236,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         long limit = System.nanoTime() + callTimeout;
         boolean interrupted = false;
         boolean first = true;
-        Trouble trouble = null;
+        StoreFailure trouble = null;
         try {
             while (true) {
                 try {
@@ -1259,13 +1254,13 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                         }
                     }
                     if (removal == null || System.nanoTime() - limit >= 0) {
-                        trouble = Trouble.silence("no answer in time");
+                        trouble = Failures.silence("no answer in time");
                         break;
                     }
                     again(entry, removal, limit);
                 } catch (InterruptedException e) {
                     interrupted = true; // It ends within the call timeout all the same.
-                } catch (Trouble e) {
+                } catch (StoreFailure e) {
                     trouble = e;
                     break;
                 }
@@ -1379,7 +1374,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         List<Grant> ended = new ArrayList<>();
         Map<Session, Batch> batches = new LinkedHashMap<>();
         if (closed) {
-            throw failed("renew", "", closedTrouble());
+            throw failed("renew", "", StoreFailure.closed());
         }
         long now = context.nanoTime();
         for (Grant grant : grants) {
@@ -1423,7 +1418,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     "renew",
                     grants.iterator().next().name()
                             + (grants.size() > 1 ? " and " + (grants.size() - 1) + " others" : ""),
-                    Trouble.silence("no answer in time"));
+                    Failures.silence("no answer in time"));
         }
         return Renewal.of(live, ended);
     }
@@ -1456,7 +1451,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                                 Duration.ofMillis(millis(node.data()))));
                     }
                     if (!node.is(Code.NONODE) && !node.isToBeSentAgain() && !synced.isToBeSentAgain()) {
-                        throw Trouble.answered(node.code(), container);
+                        throw Failures.answered(node.code(), container);
                     }
                     if (!node.is(Code.NONODE)) {
                         session.awaitConnected(Math.min(Math.max(1, limit - System.nanoTime()), 100_000_000));
@@ -1466,12 +1461,12 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 session.users.decrementAndGet();
             }
         } catch (TimeoutException e) {
-            throw failed("look at", name, Trouble.silence("no answer in time"));
-        } catch (Trouble e) {
+            throw failed("look at", name, Failures.silence("no answer in time"));
+        } catch (StoreFailure e) {
             throw failed("look at", name, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw failed("look at", name, Trouble.silence("interrupted"));
+            throw failed("look at", name, Failures.silence("interrupted"));
         }
     }
 
@@ -1479,17 +1474,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         return text.matches("\\d{1,12}") ? Long.parseLong(text) : 0;
     }
 
-    private static Trouble closedTrouble() {
-        return new Trouble("this client of the store was closed", "open another", false, null);
-    }
-
-    private LockStoreException failed(String call, String name, Trouble e) {
-        return new LockStoreException(
-                store,
-                call + " '" + Claim.printable(name) + "': " + e.getMessage(),
-                e.advice(),
-                e.mayHaveTakenEffect(),
-                e.getCause() == null ? e : e.getCause());
+    private LockStoreException failed(String call, String name, StoreFailure e) {
+        return e.toException(store, call + " '" + Claim.printable(name) + "'");
     }
 
     @Override

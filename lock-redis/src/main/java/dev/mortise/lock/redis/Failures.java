@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.StoreFailure;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -7,9 +8,8 @@ import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 
-/** A request to the store without a usable answer: what came of it, what to do, and whether it may have taken effect. */
-final class Trouble extends Exception {
-    private static final long serialVersionUID = 1;
+/** Maps Jedis errors and Redis error replies to {@link StoreFailure}. */
+final class Failures {
 
     /**
      * Errors that say that nothing was done. Servers before 7.0 put the errors of commands in scripts behind other words
@@ -18,40 +18,20 @@ final class Trouble extends Exception {
     private static final Pattern REFUSED = Pattern.compile("(?:^|-)(READONLY|LOADING|CLUSTERDOWN|MASTERDOWN|TRYAGAIN"
             + "|NOREPLICAS|OOM|MISCONF|BUSY|NOAUTH|NOPERM|WRONGPASS|MOVED|ASK|CROSSSLOT|NOSCRIPT|WRONGTYPE)\\b");
 
-    private final String advice;
-    private final boolean effect;
+    private Failures() {}
 
-    /** Whether nothing was heard from a server: then an earlier trouble of the same call may say more. */
-    private boolean silent;
-
-    Trouble(String what, String advice, boolean effect, @Nullable Throwable cause) {
-        super(what, cause);
-        this.advice = advice;
-        this.effect = effect;
-    }
-
-    String advice() {
-        return advice;
-    }
-
-    boolean mayHaveTakenEffect() {
-        return effect;
-    }
-
-    /** Whether the server could not be reached, or did not answer; not that it refused. */
-    boolean isSilence() {
-        return silent;
-    }
-
-    /** The same, where a call was repeated and then ran out of time: with what it met first. */
-    Trouble after(@Nullable Trouble first) {
-        if (!silent || first == null || String.valueOf(getMessage()).contains(String.valueOf(first.getMessage()))) {
-            return this;
+    /** Adds the first failure of a retried call to its final timeout, which alone would hide the cause. */
+    static StoreFailure after(StoreFailure last, @Nullable StoreFailure first) {
+        if (!last.isUnavailable()
+                || first == null
+                || String.valueOf(last.getMessage()).contains(String.valueOf(first.getMessage()))) {
+            return last;
         }
-        Trouble both =
-                new Trouble(getMessage() + "; before that: " + first.getMessage(), first.advice, effect, getCause());
-        both.silent = true;
-        return both;
+        return StoreFailure.unavailable(
+                last.getMessage() + "; before that: " + first.getMessage(),
+                first.advice(),
+                last.mayHaveTakenEffect(),
+                last.getCause());
     }
 
     /** The code of an error that did nothing, or an empty text. */
@@ -69,7 +49,7 @@ final class Trouble extends Exception {
     }
 
     /** The server answered with an error. */
-    static Trouble answered(JedisDataException error) {
+    static StoreFailure answered(JedisDataException error) {
         String code = code(error);
         String advice = switch (code) {
             case "READONLY" -> "it is a replica: give the address of the master, or redis+sentinel://";
@@ -89,15 +69,15 @@ final class Trouble extends Exception {
         if (code.equals("NOPERM")) {
             what = (what.contains(code) ? "" : code + " ") + what + Script.commandOf(what);
         }
-        return new Trouble(what, advice, code.isEmpty(), error);
+        return new StoreFailure(what, advice, code.isEmpty(), error);
     }
 
     /** The connection failed, or there was none. */
-    static Trouble disconnected(JedisException error, boolean effect, String server) {
+    static StoreFailure disconnected(JedisException error, boolean effect, String server) {
         Throwable root = error;
         for (int i = 0; i < 10; i++) {
             if (root instanceof Dialer.Refused refused) {
-                return new Trouble(String.valueOf(refused.getMessage()), refused.advice, effect, error);
+                return new StoreFailure(String.valueOf(refused.getMessage()), refused.advice, effect, error);
             }
             Throwable next = root.getCause();
             if (next == null && root.getSuppressed().length > 0) {
@@ -111,8 +91,6 @@ final class Trouble extends Exception {
         String what = root instanceof java.net.SocketTimeoutException
                 ? "no answer in time from " + server
                 : server + ": " + (root.getMessage() == null ? root.toString() : root.getMessage());
-        Trouble trouble = new Trouble(what, "check that the server runs and can be reached", effect, error);
-        trouble.silent = true;
-        return trouble;
+        return StoreFailure.unavailable(what, "check that the server runs and can be reached", effect, error);
     }
 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.StoreFailure;
 import io.grpc.Status;
 import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertificateException;
@@ -10,11 +11,8 @@ import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
-/** Why the store gave no usable answer, and what to do. */
-class Trouble extends Exception {
-    private static final long serialVersionUID = 1;
-
-    final String advice;
+/** Maps gRPC statuses and etcd errors to {@link StoreFailure}. */
+final class Failures {
 
     /** What is known of a connection, for what may be wrong with it. */
     enum Kind {
@@ -26,52 +24,30 @@ class Trouble extends Exception {
         OWN
     }
 
-    /** Whether what was asked for may be done, now or later. */
-    final boolean effect;
+    /** The server no longer accepts the client's auth token. */
+    static final class StaleToken extends StoreFailure {
+        private static final long serialVersionUID = 1;
 
-    /** Whether another server, or the same a little later, may answer. */
-    private boolean passing;
-
-    private boolean staleToken;
-
-    Trouble(String what, String advice, boolean effect, @Nullable Throwable cause) {
-        super(what, cause);
-        this.advice = advice;
-        this.effect = effect;
+        StaleToken(String what, Throwable cause) {
+            super(what, "see whether its servers agree on users and times", false, cause);
+        }
     }
 
-    boolean isPassing() {
-        return passing;
-    }
-
-    /** Whether the server no longer knows who this client is. */
-    boolean isStaleToken() {
-        return staleToken;
-    }
-
-    private Trouble passing() {
-        passing = true;
-        return this;
-    }
+    private Failures() {}
 
     /** The time was over, and this was met before. */
-    static Trouble late(String server, boolean effect, @Nullable Trouble before) {
+    static StoreFailure late(String server, boolean effect, @Nullable StoreFailure before) {
         String what = "no answer in time from " + server;
         if (before == null) {
-            return new Trouble(what, "check that a majority of its servers run and can be reached", effect, null)
-                    .passing();
+            return StoreFailure.unavailable(
+                    what, "check that a majority of its servers run and can be reached", effect, null);
         }
         String met = String.valueOf(before.getMessage());
-        return new Trouble(
-                        met.contains("no answer in time") ? met : what + "; before that: " + met,
-                        before.advice,
-                        effect || before.effect,
-                        before.getCause())
-                .passing();
-    }
-
-    static Trouble closed() {
-        return new Trouble("this client of the store was closed", "open another", false, null);
+        return StoreFailure.unavailable(
+                met.contains("no answer in time") ? met : what + "; before that: " + met,
+                before.advice(),
+                effect || before.mayHaveTakenEffect(),
+                before.getCause());
     }
 
     /**
@@ -80,7 +56,7 @@ class Trouble extends Exception {
      * @param sent whether it may have reached the server
      * @param kind of the connection
      */
-    static Trouble of(Throwable failure, String server, boolean sent, Kind kind) {
+    static StoreFailure of(Throwable failure, String server, boolean sent, Kind kind) {
         Status status = Status.fromThrowable(failure);
         String said = status.getDescription() == null ? "" : status.getDescription();
         String lower = said.toLowerCase(Locale.ROOT);
@@ -88,13 +64,7 @@ class Trouble extends Exception {
             return new Wire.LeaseGone(failure);
         }
         if (lower.contains("invalid auth token") || lower.contains("revision of auth store is old")) {
-            Trouble trouble = new Trouble(
-                    server + " does not know this client any more: " + said,
-                    "see whether its servers agree on users and times",
-                    false,
-                    failure);
-            trouble.staleToken = true;
-            return trouble;
+            return new StaleToken(server + " does not know this client any more: " + said, failure);
         }
         if (lower.contains("user name is empty")) {
             return answered(
@@ -113,7 +83,7 @@ class Trouble extends Exception {
             return answered(
                     server, said, "see the alarms of etcd, and do not trust it before they are solved", failure);
         }
-        Trouble tls = tls(failure, server, kind == Kind.IDENTITY);
+        StoreFailure tls = tls(failure, server, kind == Kind.IDENTITY);
         if (tls != null) {
             return tls;
         }
@@ -121,14 +91,13 @@ class Trouble extends Exception {
             case UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, INTERNAL, UNKNOWN, ABORTED, RESOURCE_EXHAUSTED -> {
                 String root = root(failure, said);
                 boolean late = status.getCode() == Status.Code.DEADLINE_EXCEEDED;
-                return new Trouble(
-                                late ? "no answer in time from " + server : server + ": " + root,
-                                lower.contains("leader") || lower.contains("etcdserver: request timed out")
-                                        ? "see whether a majority of its servers run and reach each other"
-                                        : "check that the server runs and can be reached" + hint(kind, root),
-                                sent,
-                                failure)
-                        .passing();
+                return StoreFailure.unavailable(
+                        late ? "no answer in time from " + server : server + ": " + root,
+                        lower.contains("leader") || lower.contains("etcdserver: request timed out")
+                                ? "see whether a majority of its servers run and reach each other"
+                                : "check that the server runs and can be reached" + hint(kind, root),
+                        sent,
+                        failure);
             }
             default -> {
                 return answered(
@@ -150,8 +119,8 @@ class Trouble extends Exception {
         return "";
     }
 
-    private static Trouble answered(String server, String said, String advice, Throwable failure) {
-        return new Trouble(server + ": " + said, advice, false, failure);
+    private static StoreFailure answered(String server, String said, String advice, Throwable failure) {
+        return new StoreFailure(server + ": " + said, advice, false, failure);
     }
 
     private static String root(Throwable failure, String said) {
@@ -164,18 +133,18 @@ class Trouble extends Exception {
     }
 
     /** No TLS with this server, and why. */
-    private static @Nullable Trouble tls(Throwable failure, String server, boolean shows) {
+    private static @Nullable StoreFailure tls(Throwable failure, String server, boolean shows) {
         boolean handshake = false;
         for (Throwable t = failure; t != null; t = t.getCause()) {
             if (t instanceof CertificateExpiredException || t instanceof CertificateNotYetValidException) {
-                return new Trouble(
+                return new StoreFailure(
                         "the certificate of " + server + " is not valid now: " + t.getMessage(),
                         "give the server a new one, and look at this machine's clock",
                         false,
                         failure);
             }
             if (t instanceof CertPathBuilderException) {
-                return new Trouble(
+                return new StoreFailure(
                         "the certificate of " + server + " is not trusted: " + t.getMessage(),
                         "give the certificate of its authority, a PEM file, as option trust=FILE",
                         false,
@@ -187,7 +156,7 @@ class Trouble extends Exception {
             if (t instanceof CertificateException) {
                 String why = String.valueOf(t.getMessage());
                 boolean name = why.contains("matching") || why.contains("subject alternative");
-                return new Trouble(
+                return new StoreFailure(
                         "the certificate of " + server + (name ? " is that of another host: " : " is refused: ") + why,
                         name ? "use a name that stands in the certificate" : "give the server another certificate",
                         false,
@@ -199,13 +168,13 @@ class Trouble extends Exception {
         }
         String why = root(failure, "");
         if (why.toLowerCase(Locale.ROOT).contains("not an ssl/tls record")) {
-            return new Trouble(
+            return new StoreFailure(
                     "no TLS handshake with " + server + ": " + why,
                     "check that it speaks TLS on this port; if not, use etcd://",
                     false,
                     failure);
         }
-        return new Trouble(
+        return new StoreFailure(
                 server + " refused the TLS connection: "
                         + (shows
                                 ? "it may not trust the certificate of the client"

@@ -7,15 +7,15 @@ import java.io.IOException;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-class TroubleTest {
+class FailuresTest {
     /** Timing decides how a client sees a server hang up on the wrong protocol. */
     @ParameterizedTest
     @ValueSource(strings = {"Network closed", "ClosedChannelException", "Connection reset", "Broken pipe"})
     void closedConnectionSuggestsTheOtherScheme(String cause) {
         Throwable failure = Status.UNAVAILABLE.withCause(new IOException(cause)).asException();
-        assertThat(Trouble.of(failure, "server", false, Trouble.Kind.SECURE).advice)
+        assertThat(Failures.of(failure, "server", false, Failures.Kind.SECURE).advice())
                 .contains("use etcd://");
-        assertThat(Trouble.of(failure, "server", false, Trouble.Kind.PLAIN).advice)
+        assertThat(Failures.of(failure, "server", false, Failures.Kind.PLAIN).advice())
                 .contains("use etcds://");
     }
 }

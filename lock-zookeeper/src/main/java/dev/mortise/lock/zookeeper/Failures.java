@@ -1,37 +1,22 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.StoreFailure;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.KeeperException.Code;
-import org.jspecify.annotations.Nullable;
 
-/** A request to the store without a usable answer: what came of it, what to do, and whether it may have taken effect. */
-final class Trouble extends Exception {
-    private static final long serialVersionUID = 1;
+/** Maps ZooKeeper result codes to {@link StoreFailure}. */
+final class Failures {
 
-    private final String advice;
-    private final boolean effect;
-
-    Trouble(String what, String advice, boolean effect, @Nullable Throwable cause) {
-        super(what, cause);
-        this.advice = advice;
-        this.effect = effect;
-    }
-
-    String advice() {
-        return advice;
-    }
-
-    boolean mayHaveTakenEffect() {
-        return effect;
-    }
+    private Failures() {}
 
     /** Nothing was heard in time. */
-    static Trouble silence(String why) {
-        return new Trouble(why, "check that a majority of the servers runs and can be reached", true, null);
+    static StoreFailure silence(String why) {
+        return StoreFailure.unavailable(
+                why, "check that a majority of the servers runs and can be reached", true, null);
     }
 
     /** The server answered with an error. */
-    static Trouble answered(int code, String path) {
+    static StoreFailure answered(int code, String path) {
         Code what = Code.get(code);
         String said = what == null ? "error " + code : what.name();
         String advice = what == null
@@ -52,7 +37,7 @@ final class Trouble extends Exception {
                     default -> "see the log of the server";
                 };
         boolean effect = what == Code.CONNECTIONLOSS || what == Code.OPERATIONTIMEOUT || what == Code.REQUESTTIMEOUT;
-        return new Trouble(
+        return new StoreFailure(
                 said + " at " + path, advice, effect, what == null ? null : KeeperException.create(what, path));
     }
 }

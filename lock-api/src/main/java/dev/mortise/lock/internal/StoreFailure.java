@@ -1,0 +1,91 @@
+package dev.mortise.lock.internal;
+
+import dev.mortise.lock.LockStoreException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A request that got no usable response. Each backend's {@code Failures} class maps its library's errors to this type,
+ * and the backend converts it with {@link #toException} at the SPI.
+ */
+public class StoreFailure extends Exception {
+    private static final long serialVersionUID = 1;
+
+    /** The distinctions that retry and failover logic needs. */
+    public enum Kind {
+        /** A timeout or a broken connection. Another server, or a later attempt, may succeed. */
+        UNAVAILABLE,
+        /** The TLS handshake with one server failed. Nothing was sent. */
+        TLS,
+        /** An error response, or a refusal by the client itself. */
+        OTHER
+    }
+
+    private final Kind kind;
+    private final String advice;
+    private final boolean mayHaveTakenEffect;
+
+    /** A failure of kind {@link Kind#OTHER}. The arguments are as in {@link LockStoreException}. */
+    public StoreFailure(String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        this(Kind.OTHER, what, advice, mayHaveTakenEffect, cause);
+    }
+
+    StoreFailure(Kind kind, String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        super(what, cause);
+        this.kind = kind;
+        this.advice = advice;
+        this.mayHaveTakenEffect = mayHaveTakenEffect;
+    }
+
+    public static StoreFailure unavailable(
+            String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        return new StoreFailure(Kind.UNAVAILABLE, what, advice, mayHaveTakenEffect, cause);
+    }
+
+    public static StoreFailure closed() {
+        return new StoreFailure("this client of the store was closed", "open another", false, null);
+    }
+
+    /** An acquire for an owner whose release came first. */
+    public static StoreFailure alreadyReleased() {
+        return new StoreFailure("this owner was released before", "make a new claim for a new attempt", false, null);
+    }
+
+    public Kind kind() {
+        return kind;
+    }
+
+    public boolean isUnavailable() {
+        return kind == Kind.UNAVAILABLE;
+    }
+
+    public String advice() {
+        return advice;
+    }
+
+    /** False only if the request certainly changed nothing in the store, and never will. */
+    public boolean mayHaveTakenEffect() {
+        return mayHaveTakenEffect;
+    }
+
+    /** Adds the possible effect of an earlier request in the same call. */
+    public StoreFailure orEffect(boolean earlierEffect) {
+        return earlierEffect && !mayHaveTakenEffect
+                ? new StoreFailure(kind, String.valueOf(getMessage()), advice, true, getCause())
+                : this;
+    }
+
+    /** The cause and the remedy in one line. */
+    public String describe() {
+        return getMessage() + "; " + advice;
+    }
+
+    /** The exception for the caller of {@code operation}. Its cause is the client library's error, if there is one. */
+    public LockStoreException toException(String store, String operation) {
+        return new LockStoreException(
+                store,
+                operation + ": " + getMessage(),
+                advice,
+                mayHaveTakenEffect,
+                getCause() == null ? this : getCause());
+    }
+}
