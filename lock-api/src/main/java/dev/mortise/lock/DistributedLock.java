@@ -1,13 +1,13 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
-import dev.mortise.lock.Waiter.Terms;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.UnaryOperator;
 
 /**
  * A name to be locked, and the terms of its leases. Holds no state: made from {@link LockClient#lock}, as often as one
@@ -31,13 +31,13 @@ import java.util.concurrent.CompletableFuture;
 @CheckReturnValue
 public final class DistributedLock {
     private final Engine engine;
-    private final LockClient client;
+    private final UnaryOperator<Duration> checkLease;
     private final String name;
     private final Duration lease;
     private final long holdAtMost;
 
-    DistributedLock(LockClient client, Engine engine, String name, Duration lease, long holdAtMost) {
-        this.client = client;
+    DistributedLock(UnaryOperator<Duration> checkLease, Engine engine, String name, Duration lease, long holdAtMost) {
+        this.checkLease = checkLease;
         this.engine = engine;
         this.name = name;
         this.lease = lease;
@@ -56,7 +56,7 @@ public final class DistributedLock {
      *     store's longest
      */
     public DistributedLock withLease(Duration lease) {
-        return new DistributedLock(client, engine, name, client.requireLease(lease), holdAtMost);
+        return new DistributedLock(checkLease, engine, name, checkLease.apply(lease), holdAtMost);
     }
 
     /**
@@ -77,7 +77,7 @@ public final class DistributedLock {
         if (most.isNegative() || most.isZero()) {
             throw new IllegalArgumentException("holdAtMost must be positive: " + most);
         }
-        return new DistributedLock(client, engine, name, lease, Nanos.of(most));
+        return new DistributedLock(checkLease, engine, name, lease, Nanos.of(most));
     }
 
     private Terms terms() {
@@ -98,7 +98,7 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock is held
      */
     public Optional<Lease> tryAcquire() throws InterruptedException {
-        return engine.waiters.acquire(name, terms(), false, 0);
+        return engine.acquire(name, terms(), false, 0);
     }
 
     /**
@@ -107,13 +107,12 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock was held all that time
      */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return engine.waiters.acquire(name, terms(), true, patience(patience));
+        return engine.acquire(name, terms(), true, patience(patience));
     }
 
     /** Waits as long as it takes. */
     public Lease acquire() throws InterruptedException {
-        return engine.waiters
-                .acquire(name, terms(), true, Nanos.FOREVER)
+        return engine.acquire(name, terms(), true, Nanos.FOREVER)
                 .orElseThrow(() ->
                         new IllegalStateException("73 years were not enough to acquire " + Claim.printable(name)));
     }
@@ -123,7 +122,7 @@ public final class DistributedLock {
      * already, by a cancel, a timeout or in any other way, is released; completing it ends the wait.
      */
     public CompletableFuture<Optional<Lease>> tryAcquireAsync(Duration patience) {
-        return engine.waiters.acquireAsync(name, terms(), patience(patience));
+        return engine.acquireAsync(name, terms(), patience(patience));
     }
 
     /**
@@ -185,6 +184,6 @@ public final class DistributedLock {
 
     @Override
     public String toString() {
-        return "lock '" + Claim.printable(name) + "' in " + engine.store;
+        return "lock '" + Claim.printable(name) + "' in " + engine.store();
     }
 }

@@ -3,11 +3,10 @@ package dev.mortise.lock;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
 import java.lang.ref.WeakReference;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
+import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,12 +37,12 @@ final class Hold {
      */
     static final long PASSED_WITHIN = 10_000_000;
 
-    final Claim claim;
+    private final Claim claim;
 
     /** What users get: the store's token, and the turn. */
-    final long token;
+    private final long token;
 
-    final long acquiredAt;
+    private final long acquiredAt;
 
     /** How many leases the claim may serve: {@link #TURNS}, or one. */
     private final int turns;
@@ -54,49 +53,37 @@ final class Hold {
     private final long grantedAt;
 
     /** The last to come into a line before the store was asked for the claim. Those behind get no turn of it. */
-    final long lastInLine;
+    private final long lastInLine;
 
-    final long threadId;
-    final Throwable acquiredHere;
-    WeakReference<Lease> handle = new WeakReference<>(null);
+    private final Caller caller;
+    private WeakReference<Lease> handle = new WeakReference<>(null);
 
     /** Written under the mutex, read without: the answer to {@code isHeld()} waits for nobody. */
-    volatile State state = State.HELD;
+    private volatile State state = State.HELD;
 
     /** The moment from which the holder must not count on the lease any more. Written under the mutex. */
-    volatile long end;
+    private volatile long end;
 
-    Grant grant;
+    private Grant grant;
     private final long fixedEnd;
     private final long enough;
     private long deadline;
 
     /** When to look next: whether the handle is still there, and whether to renew. */
-    long nextLook;
+    private long nextLook;
 
-    boolean inFlight;
-    int unanswered;
-    Alarms.@Nullable Alarm alarm;
+    private boolean inFlight;
+    private int unanswered;
+    private Alarms.@Nullable Alarm alarm;
 
-    @Nullable
-    Loss loss;
-
-    /** The handle, from when somebody wants to hear of the loss. */
-    @Nullable
-    Lease keep;
-
-    final List<Consumer<? super Loss>> onLoss = new ArrayList<>(0);
-
-    @Nullable
-    CompletableFuture<Loss> lost;
+    private final LossSignal lossSignal = new LossSignal();
 
     /** Completed when the renewal in flight has come back, for one who must not send a second. */
-    @Nullable
-    CompletableFuture<Void> landed;
+    private @Nullable CompletableFuture<Void> landed;
 
     /** The first lease of a claim. */
-    Hold(Grant grant, int turns, long lastInLine, long holdAtMost, long now, long threadId, Throwable acquiredHere) {
-        this(grant, turns, 0, now, lastInLine, holdAtMost, grant.since(), now, threadId, acquiredHere);
+    Hold(Grant grant, int turns, long lastInLine, long holdAtMost, long now, Caller caller) {
+        this(grant, turns, 0, now, lastInLine, holdAtMost, grant.since(), now, caller);
     }
 
     private Hold(
@@ -108,8 +95,7 @@ final class Hold {
             long holdAtMost,
             long since,
             long now,
-            long threadId,
-            Throwable acquiredHere) {
+            Caller caller) {
         this.claim = grant.claim();
         this.token = grant.token() * turns + turn;
         this.grant = grant;
@@ -118,13 +104,84 @@ final class Hold {
         this.grantedAt = grantedAt;
         this.lastInLine = lastInLine;
         this.acquiredAt = now;
-        this.threadId = threadId;
-        this.acquiredHere = acquiredHere;
+        this.caller = caller;
         fixedEnd = now + holdAtMost;
         // A lease as long as the hold may last ends by itself in time: nothing of it needs to be renewed.
         enough = holdAtMost == Nanos.FOREVER ? fixedEnd : since + holdAtMost - margin(holdAtMost);
         deadline = deadline(grant);
         count();
+    }
+
+    static int turnsPerClaim(Guarantees guarantees) {
+        return guarantees.claimPerLease() ? 1 : TURNS;
+    }
+
+    Claim claim() {
+        return claim;
+    }
+
+    Grant grant() {
+        return grant;
+    }
+
+    long token() {
+        return token;
+    }
+
+    long acquiredAt() {
+        return acquiredAt;
+    }
+
+    long end() {
+        return end;
+    }
+
+    State state() {
+        return state;
+    }
+
+    Caller caller() {
+        return caller;
+    }
+
+    LossSignal lossSignal() {
+        return lossSignal;
+    }
+
+    /** Whether the hold has not been ended. It may have expired unnoticed. */
+    boolean isActive() {
+        return state == State.HELD;
+    }
+
+    boolean isExpired(long now) {
+        return Nanos.reached(now, end);
+    }
+
+    void attach(Lease lease) {
+        handle = new WeakReference<>(lease);
+    }
+
+    /** Whether the garbage collector has taken the user's handle. */
+    boolean isLeaked() {
+        return handle.get() == null;
+    }
+
+    /** Replaces the alarm with one for the next renewal or the deadline. */
+    void setAlarm(Alarms alarms, Runnable action) {
+        alarms.cancel(alarm);
+        alarm = alarms.at(inFlight ? end : Nanos.earlier(nextLook, end), action);
+    }
+
+    void finish(State last, Alarms alarms) {
+        state = last;
+        alarms.cancel(alarm);
+        alarm = null;
+        if (landed != null) {
+            landed.complete(null); // A hung renewal must not block a detach.
+        }
+        if (last != State.LOST) {
+            lossSignal.dropSubscribers();
+        }
     }
 
     /**
@@ -133,10 +190,10 @@ final class Hold {
      * has become of the claim in the store since. And only while a renewal is neither due nor under way, so that what is
      * left of the lease is what every holder has at times.
      */
-    boolean mayServe(Waiter next, long now) {
+    boolean mayServe(long number, Terms terms, long now) {
         return turn + 1 < turns
-                && next.number <= lastInLine
-                && next.terms.lease().equals(claim.lease())
+                && number <= lastInLine
+                && terms.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
                 && !inFlight
                 && unanswered == 0
@@ -145,28 +202,18 @@ final class Hold {
     }
 
     /** When the time for turns is over, should {@link #mayServe} be true until then. */
-    long lastTurn() {
+    private long lastTurn() {
         return grantedAt + TURNS_WITHIN;
     }
 
     /** Until when whoever is next waits for the release and for nothing else, on a fair store. */
-    long placeFrom(Waiter next, long now) {
-        return mayServe(next, now) ? lastTurn() : turns == 1 ? grantedAt + PASSED_WITHIN : now;
+    long placeFrom(long number, Terms terms, long now) {
+        return mayServe(number, terms, now) ? lastTurn() : turns == 1 ? grantedAt + PASSED_WITHIN : now;
     }
 
     /** The next lease of the claim. */
-    Hold next(Waiter of, long now) {
-        return new Hold(
-                grant,
-                turns,
-                turn + 1,
-                grantedAt,
-                lastInLine,
-                of.terms.holdAtMost(),
-                now,
-                now,
-                of.threadId,
-                of.acquiredHere);
+    Hold next(Terms terms, Caller caller, long now) {
+        return new Hold(grant, turns, turn + 1, grantedAt, lastInLine, terms.holdAtMost(), now, now, caller);
     }
 
     /** The lower bound of the lease's end: 1 % for clocks that run at different speeds, and 2 ms for coarse ones. */
@@ -185,7 +232,7 @@ final class Hold {
     }
 
     /** Leases looked at together if they are due within this: at most one call a second at the default lease. */
-    long slack() {
+    private long slack() {
         return Nanos.of(grant.lease()) / 30;
     }
 
@@ -195,10 +242,57 @@ final class Hold {
     }
 
     /** Takes a confirmed renewal. The deadline never comes earlier: what was confirmed stays true. */
-    void renewed(Grant renewed) {
+    void renewed(Grant renewed, long now) {
         grant = renewed;
         deadline = Nanos.later(deadline, deadline(renewed));
         unanswered = 0;
         count();
+        // Prevents a busy loop if the backend returns an old 'since'.
+        nextLook = Nanos.later(nextLook, now + slack());
+    }
+
+    boolean isRenewing() {
+        return inFlight;
+    }
+
+    boolean isDue(long now) {
+        return !inFlight && Nanos.reached(now, nextLook);
+    }
+
+    /** Whether to include this hold in a batch that is sent now. */
+    boolean isDueSoon(long now) {
+        return isDue(now + slack()) && !isExpired(now);
+    }
+
+    void skipRenewal(long now) {
+        nextLook = now + Nanos.of(grant.lease()) / 3;
+    }
+
+    void renewalSent() {
+        inFlight = true;
+    }
+
+    /** Completes when the current or next renewal returns, or the hold ends. */
+    CompletableFuture<Void> nextRenewal() {
+        if (landed == null) {
+            landed = new CompletableFuture<>();
+        }
+        return landed;
+    }
+
+    /** Returns the future of {@link #nextRenewal}, for the caller to complete once it has applied the result. */
+    @Nullable
+    CompletableFuture<Void> renewalReturned() {
+        inFlight = false;
+        CompletableFuture<Void> waiting = landed;
+        landed = null;
+        return waiting;
+    }
+
+    /** Schedules a retry with exponential back-off, from a sixtieth to a tenth of the lease. */
+    void renewalFailed(long now, LongUnaryOperator jitter) {
+        long lease = Nanos.of(grant.lease());
+        nextLook = now + jitter.applyAsLong(Math.min(lease / 10, (lease / 60) << Math.min(unanswered, 10)));
+        unanswered++;
     }
 }

@@ -6,6 +6,7 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 
@@ -30,17 +31,45 @@ import java.util.function.Consumer;
  * counts as used.
  */
 public final class Lease implements AutoCloseable {
-    private final Engine engine;
-    final Hold hold;
 
-    Lease(Engine engine, Hold hold) {
-        this.engine = engine;
-        this.hold = hold;
+    private final Control control;
+
+    Lease(Control control) {
+        this.control = control;
+    }
+
+    /** The engine's side of a lease. */
+    interface Control {
+        String store();
+
+        String name();
+
+        long token();
+
+        Duration remaining();
+
+        boolean isHeld();
+
+        void requireHeld();
+
+        Optional<Loss> loss();
+
+        void onLoss(Lease lease, Consumer<? super Loss> callback);
+
+        CompletableFuture<Loss> lost(Lease lease);
+
+        boolean release();
+
+        Ticket detach();
+    }
+
+    Control control() {
+        return control;
     }
 
     /** The lock's name. */
     public String name() {
-        return hold.claim.name();
+        return control.name();
     }
 
     /**
@@ -51,7 +80,7 @@ public final class Lease implements AutoCloseable {
      * DistributedLock in turn}, four times that and the turn.
      */
     public long token() {
-        return hold.token;
+        return control.token();
     }
 
     /**
@@ -59,7 +88,7 @@ public final class Lease implements AutoCloseable {
      * lost. No I/O.
      */
     public Duration remaining() {
-        return engine.remaining(hold);
+        return control.remaining();
     }
 
     /**
@@ -67,7 +96,7 @@ public final class Lease implements AutoCloseable {
      * whatever the store or the network does, and never true again. No I/O. For stopping early, not for safety.
      */
     public boolean isHeld() {
-        return engine.isHeld(hold);
+        return control.isHeld();
     }
 
     /**
@@ -77,7 +106,7 @@ public final class Lease implements AutoCloseable {
      * @throws IllegalStateException if it was released or detached
      */
     public void ensureHeld() {
-        engine.requireHeld(hold);
+        control.requireHeld();
     }
 
     /**
@@ -86,13 +115,13 @@ public final class Lease implements AutoCloseable {
      * machine lengthens; {@link #isHeld()} is never late.
      */
     public void onLoss(Consumer<? super Loss> callback) {
-        engine.onLoss(this, Objects.requireNonNull(callback, "callback"));
+        control.onLoss(this, Objects.requireNonNull(callback, "callback"));
     }
 
     /** A stage that completes if the lease is lost, and never if it is released. */
     @CheckReturnValue
     public CompletionStage<Loss> lost() {
-        return engine.lost(this).minimalCompletionStage();
+        return control.lost(this).minimalCompletionStage();
     }
 
     /**
@@ -104,7 +133,7 @@ public final class Lease implements AutoCloseable {
      *     asking the store until it acknowledges or the claim must have ended by itself
      */
     public boolean release() {
-        return engine.release(hold);
+        return control.release();
     }
 
     /**
@@ -114,7 +143,7 @@ public final class Lease implements AutoCloseable {
     @Override
     public void close() {
         try {
-            engine.release(hold);
+            control.release();
         } catch (LockStoreException e) {
             System.getLogger("dev.mortise.lock")
                     .log(
@@ -138,15 +167,15 @@ public final class Lease implements AutoCloseable {
      */
     @CheckReturnValue
     public String detach() {
-        return engine.detach(hold).toString();
+        return control.detach().toString();
     }
 
     Optional<Loss> loss() {
-        return engine.loss(hold);
+        return control.loss();
     }
 
     @Override
     public String toString() {
-        return "lease of '" + Claim.printable(name()) + "' with token " + token() + " in " + engine.store;
+        return "lease of '" + Claim.printable(name()) + "' with token " + token() + " in " + control.store();
     }
 }

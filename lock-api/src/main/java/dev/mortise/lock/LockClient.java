@@ -110,7 +110,7 @@ public final class LockClient implements AutoCloseable {
 
     /** What the store promises. */
     public Guarantees guarantees() {
-        return engine.guarantees;
+        return engine.guarantees();
     }
 
     /** The lease of locks that ask for no other. */
@@ -126,7 +126,7 @@ public final class LockClient implements AutoCloseable {
      * @throws IllegalArgumentException if it is none
      */
     public DistributedLock lock(String name) {
-        return new DistributedLock(this, engine, Claim.requireName(name), lease, Nanos.FOREVER);
+        return new DistributedLock(this::requireLease, engine, Claim.requireName(name), lease, Nanos.FOREVER);
     }
 
     /**
@@ -169,13 +169,13 @@ public final class LockClient implements AutoCloseable {
     }
 
     Duration requireLease(Duration asked) {
-        Guarantees g = engine.guarantees;
+        Guarantees g = engine.guarantees();
         if (asked.isNegative() || asked.isZero()) {
             throw new IllegalArgumentException("lease must be positive: " + asked);
         }
         if (asked.compareTo(g.longestLease()) > 0) {
             throw new IllegalArgumentException(
-                    "lease " + asked + " is longer than " + engine.store + " allows: " + g.longestLease());
+                    "lease " + asked + " is longer than " + engine.store() + " allows: " + g.longestLease());
         }
         requireRetries(asked, callTimeout);
         Duration lease = asked.compareTo(g.shortestLease()) < 0 ? g.shortestLease() : asked;
@@ -186,7 +186,7 @@ public final class LockClient implements AutoCloseable {
 
     @Override
     public String toString() {
-        return "locks in " + engine.store;
+        return "locks in " + engine.store();
     }
 
     /** For tests: what the engine holds on to. */
@@ -299,8 +299,8 @@ public final class LockClient implements AutoCloseable {
             }
             try {
                 Workers workers = time instanceof VirtualTime virtual ? Workers.in(virtual) : Workers.threads();
-                Engine engine = new Engine(
-                        store, opened.guarantees(), time, Gateway.to(opened), workers, callTimeout, label, listeners);
+                Engine engine = new Engine(new EngineContext(
+                        store, opened.guarantees(), time, Gateway.to(opened), workers, callTimeout, label, listeners));
                 return new LockClient(opened, engine, lease, callTimeout, ownTime);
             } catch (RuntimeException e) {
                 if (backend == null) {

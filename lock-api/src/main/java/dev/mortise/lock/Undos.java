@@ -19,12 +19,12 @@ import org.jspecify.annotations.Nullable;
 final class Undos {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
-    private final Engine engine;
+    private final EngineContext context;
     private final Set<Undo> undos = new LinkedHashSet<>();
     private @Nullable CompletableFuture<Void> allDone;
 
-    Undos(Engine engine) {
-        this.engine = engine;
+    Undos(EngineContext context) {
+        this.context = context;
     }
 
     private static final class Undo {
@@ -50,11 +50,11 @@ final class Undos {
     /**
      * Undoes a claim.
      *
-     * @param again for an acquire whose answer never came: it may still arrive at the engine.store, after its undo, so it is
+     * @param again for an acquire whose answer never came: it may still arrive at the store, after its undo, so it is
      *     undone once more a lease later
      */
     void add(Claim claim, long token, boolean again) {
-        Undo undo = new Undo(claim, token, again, engine.time.nanoTime() + engine.freed(claim));
+        Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
         undos.add(undo);
         send(undo);
     }
@@ -66,40 +66,40 @@ final class Undos {
         int call = ++undo.calls;
         undo.calling = call;
         LockStoreException hung = new LockStoreException(
-                engine.store,
+                context.store(),
                 "release of " + undo.claim + " did not come back",
                 "check that the store answers",
                 true,
                 null);
         Alarms.Alarm alarm =
-                engine.alarms.at(engine.time.nanoTime() + 2 * engine.callTimeout, () -> undone(undo, call, hung));
+                context.alarms().at(context.now() + 2 * context.callTimeout(), () -> undone(undo, call, hung));
         // One that waited for a thread so long that it was given up meanwhile is not sent any more.
-        Executor current = task -> engine.workers.undos().execute(() -> {
+        Executor current = task -> context.workers().undos().execute(() -> {
             if (isCurrent(undo, call)) {
                 task.run();
             }
         });
-        engine.gateway.release(undo.claim, current, (live, error) -> {
+        context.gateway().release(undo.claim, current, (live, error) -> {
             Throwable failure = error;
             if (failure == null && live == null) {
-                failure = engine.senseless("release", undo.claim.name(), "it answered null");
+                failure = context.invalidResponse("release", undo.claim.name(), "it answered null");
             }
-            engine.mutex.lock();
+            context.lock();
             try {
-                engine.alarms.cancel(alarm);
+                context.alarms().cancel(alarm);
                 undone(undo, call, failure);
             } finally {
-                engine.mutex.unlock();
+                context.unlock();
             }
         });
     }
 
     private boolean isCurrent(Undo undo, int call) {
-        engine.mutex.lock();
+        context.lock();
         try {
             return undo.calling == call && undos.contains(undo);
         } finally {
-            engine.mutex.unlock();
+            context.unlock();
         }
     }
 
@@ -108,34 +108,34 @@ final class Undos {
             return;
         }
         undo.calling = 0;
-        long now = engine.time.nanoTime();
+        long now = context.now();
         if (error == null) {
-            if (undo.again && !engine.closed) {
+            if (undo.again && !context.isClosed()) {
                 undo.again = false;
                 undo.failures = 0;
                 long lease = Nanos.of(undo.claim.lease());
-                undo.giveUp = now + lease + engine.freed(undo.claim);
-                engine.alarms.at(now + lease, () -> send(undo));
+                undo.giveUp = now + lease + context.expiryBound(undo.claim);
+                context.alarms().at(now + lease, () -> send(undo));
             } else {
                 forget(undo);
             }
             return;
         }
-        engine.events.tell(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
-        if (engine.closed || Nanos.reached(now, undo.giveUp)) {
+        context.events().tell(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
+        if (context.isClosed() || Nanos.reached(now, undo.giveUp)) {
             LOG.log(
                     Level.WARNING,
-                    engine.store + " did not acknowledge the release of " + undo.claim
+                    context.store() + " did not acknowledge the release of " + undo.claim
                             + "; the claim ends by itself within "
-                            + engine.guarantees.freedWithin(undo.claim.lease()),
+                            + context.guarantees().freedWithin(undo.claim.lease()),
                     error);
             forget(undo);
             return;
         }
         long backOff =
-                Math.min(Nanos.of(undo.claim.lease()) / 3, (engine.callTimeout / 16) << Math.min(undo.failures, 10));
+                Math.min(Nanos.of(undo.claim.lease()) / 3, (context.callTimeout() / 16) << Math.min(undo.failures, 10));
         undo.failures++;
-        engine.alarms.at(now + Math.max(backOff, 1), () -> send(undo));
+        context.alarms().at(now + Math.max(backOff, 1), () -> send(undo));
     }
 
     private void forget(Undo undo) {

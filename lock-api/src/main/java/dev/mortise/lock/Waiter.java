@@ -1,7 +1,9 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -21,69 +23,227 @@ final class Waiter {
         DONE
     }
 
-    final String name;
-    final Terms terms;
-    final boolean inLine;
-    final long start;
-    final long end;
-    final Executor on;
+    /** The longest delay between attempts, as a multiple of the store's suggested delay. */
+    private static final int LONGEST_PAUSE = 16;
 
-    /** Whether the calls to the store run on the very thread that waits for them. */
-    final boolean runsOwnCalls;
+    private final EngineContext context;
+    private final String name;
+    private final Terms terms;
+    private final boolean inLine;
+    private final long start;
+    private final long end;
+    private final Executor on;
+    private final Caller caller = Caller.of("acquire");
+    private final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
 
-    final long threadId;
-    final Throwable acquiredHere;
-    final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
+    private State state = State.QUEUED;
 
-    State state = State.QUEUED;
+    /** The order of arrival within this client. */
+    private long number;
 
-    /** Larger than those of all of this client who came before. */
-    long number;
+    /** False if the current attempt is part of another caller's release request. */
+    private boolean asksItself = true;
 
-    /** Whether the call to the store is its own, or that of who releases the lock. */
-    boolean asksItself = true;
+    private @Nullable Claim claim;
 
-    @Nullable
-    Claim claim;
+    /** The number of the last waiter that arrived before {@link #claim} was sent. */
+    private long lastInLine;
 
-    /** The number of the last who had come when the store was asked for {@link #claim}. */
-    long lastInLine;
+    private Gateway.@Nullable Call call;
+    private Alarms.@Nullable Alarm alarm;
+    private Alarms.@Nullable Alarm warning;
 
-    Gateway.@Nullable Call call;
-    Alarms.@Nullable Alarm alarm;
-    Alarms.@Nullable Alarm warning;
+    /** Undoes the claim of an abandoned call that does not return. */
+    private Alarms.@Nullable Alarm orphan;
 
-    /** Undoes the claim of a call that was abandoned and does not come back. */
-    Alarms.@Nullable Alarm orphan;
+    private @Nullable Hold granted;
+    private long pause;
+    private long askedAt;
 
-    long pause;
+    /** The latest end of the holder's lease, according to the last refusal. */
+    private long heldUntil;
 
-    /** When the store was asked last. */
-    long askedAt;
-
-    /** The latest end of the holder's lease by its last answer. */
-    long heldUntil;
-
-    Waiter(String name, Terms terms, boolean inLine, long start, long patience, Executor on) {
+    Waiter(EngineContext context, String name, Terms terms, boolean inLine, long patience, Executor on) {
+        this.context = context;
         this.name = name;
         this.terms = terms;
         this.inLine = inLine;
-        this.start = start;
+        this.start = context.now();
         this.end = start + patience;
         this.on = on;
-        this.runsOwnCalls = on instanceof Workers.Here here && here.isCallingThread();
-        this.threadId = Thread.currentThread().getId();
-        this.acquiredHere = new Throwable("acquire was called here");
+    }
+
+    String name() {
+        return name;
+    }
+
+    boolean inLine() {
+        return inLine;
+    }
+
+    long start() {
+        return start;
+    }
+
+    long end() {
+        return end;
+    }
+
+    Caller caller() {
+        return caller;
+    }
+
+    State state() {
+        return state;
+    }
+
+    CompletableFuture<Optional<Lease>> done() {
+        return done;
+    }
+
+    @Nullable
+    Hold granted() {
+        return granted;
+    }
+
+    /** Whether store calls run on the thread that waits for them. */
+    boolean runsOwnCalls() {
+        return on instanceof Workers.Here here && here.isCallingThread();
     }
 
     Duration left(long now) {
-        return inLine && !Nanos.reached(now, end) ? Duration.ofNanos(end - now) : Duration.ZERO;
+        return inLine && !isOver(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
+    }
+
+    boolean isOver(long now) {
+        return Nanos.reached(now, end);
+    }
+
+    void arrived(long number) {
+        this.number = number;
+    }
+
+    void setAlarm(long at, Runnable action) {
+        cancelAlarm();
+        alarm = context.alarms().at(at, action);
+    }
+
+    void cancelAlarm() {
+        context.alarms().cancel(alarm);
+    }
+
+    void warnAfterOneLease(Runnable action) {
+        warning = context.alarms().at(start + Nanos.of(terms.lease()), action);
+    }
+
+    /** Pauses until {@code until} or the end of the patience, whichever is first. */
+    void pauseUntil(long until, Runnable then) {
+        state = State.PAUSING;
+        setAlarm(Nanos.earlier(until, end), then);
+    }
+
+    void unpause() {
+        state = State.QUEUED;
+    }
+
+    /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
+    Claim beginAttempt(long lastInLine) {
+        cancelAlarm();
+        call = null;
+        asksItself = false;
+        state = State.CALLING;
+        Claim next = Claim.of(name, context.newOwner(), terms.lease());
+        claim = next;
+        askedAt = context.now();
+        this.lastInLine = lastInLine;
+        return next;
+    }
+
+    void send(Claim claim, Duration patience, Gateway.Answer<Attempt> response) {
+        asksItself = true;
+        call = context.gateway().acquire(claim, patience, on, response);
+    }
+
+    boolean isLatest(Claim other) {
+        return claim != null && claim.equals(other);
+    }
+
+    void callReturned() {
+        context.alarms().cancel(orphan);
+    }
+
+    void interruptCall() {
+        if (state == State.CALLING && call != null) {
+            call.interrupt();
+        }
+    }
+
+    /** Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. */
+    void abandonCall(Undos undos) {
+        Claim sent = claim;
+        // A thread that runs its own calls gets here only if its call has not begun, and never will.
+        if (state == State.CALLING && (!runsOwnCalls() || !asksItself) && sent != null) {
+            interruptCall();
+            orphan = context.alarms().at(context.now() + context.callTimeout(), () -> undos.add(sent, 0, true));
+        }
     }
 
     /**
-     * What is asked for: the lease, and how long to hold at most.
-     *
-     * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
+     * Returns when to retry. The delay doubles while the same lease is in the way and resets when another has begun,
+     * because a lock that changes hands is soon free. It never extends past the known end of the holder's lease.
      */
-    record Terms(Duration lease, long holdAtMost) {}
+    long nextRetry(@Nullable Attempt held, long now) {
+        long shortest = held == null ? context.callTimeout() / 16 : Nanos.of(held.pause());
+        boolean first = pause == 0;
+        boolean another = false;
+        if (held != null && held.rest().isPresent()) {
+            long rest = Nanos.of(held.rest().get());
+            // Counted from before the question it ends later than the last one did, counted from after its answer.
+            another = !first && askedAt + rest - heldUntil > 1_000_000;
+            heldUntil = now + rest;
+        }
+        pause = first || another ? shortest : Math.min(pause * 2, shortest * LONGEST_PAUSE);
+        long wake = now + context.jitter(pause);
+        if (held != null && held.rest().isPresent()) {
+            wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
+        }
+        return wake;
+    }
+
+    void resetBackOff() {
+        pause = 0;
+    }
+
+    Hold firstTurn(Grant grant, long now) {
+        // For an earlier attempt, the queue at the time of sending is no longer known.
+        return new Hold(
+                grant, context.turns(), isLatest(grant.claim()) ? lastInLine : 0, terms.holdAtMost(), now, caller);
+    }
+
+    boolean mayTakeTurnAfter(Hold hold, long now) {
+        return hold.mayServe(number, terms, now);
+    }
+
+    Hold turnAfter(Hold hold, long now) {
+        return hold.next(terms, caller, now);
+    }
+
+    /** When to stop waiting locally for this hold and join a fair store's queue. */
+    long joinsStoreQueueAt(Hold hold, long now) {
+        return hold.placeFrom(number, terms, now);
+    }
+
+    void grant(Hold hold) {
+        granted = hold;
+    }
+
+    /** Ends the wait. The caller completes {@link #done()} after it has updated the queue. */
+    void finish(@Nullable Throwable failure) {
+        state = State.DONE;
+        cancelAlarm();
+        context.alarms().cancel(warning);
+        if (granted == null) {
+            context.events().waited(name, claim == null ? "" : claim.owner(), context.now() - start, failure);
+        }
+    }
 }

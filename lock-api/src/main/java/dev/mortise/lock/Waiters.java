@@ -1,6 +1,5 @@
 package dev.mortise.lock;
 
-import dev.mortise.lock.Waiter.Terms;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -21,22 +20,23 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The acquires of one client: a line per name, first come first served, whose head alone asks the engine.store, and those that
- * ask once without standing in line. A part of {@link Engine}, under its engine.mutex.
+ * The pending acquires of one client. Each name has a FIFO queue, whose head alone calls the store; an acquire without
+ * patience bypasses it. Guarded by the engine's mutex.
  */
 final class Waiters {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
-
-    /** How much longer than the store's first pause a pause between two questions gets. */
-    private static final int LONGEST_PAUSE = 16;
-
-    private final Engine engine;
     private final Map<String, LinkedHashSet<Waiter>> lines = new HashMap<>();
     private final Set<Waiter> outsideLines = new HashSet<>();
     private long numbers;
 
-    Waiters(Engine engine) {
-        this.engine = engine;
+    private final EngineContext context;
+    private final Undos undos;
+    private final HoldTable holds;
+
+    Waiters(EngineContext context, Undos undos, HoldTable holds) {
+        this.context = context;
+        this.undos = undos;
+        this.holds = holds;
     }
 
     /**
@@ -48,29 +48,28 @@ final class Waiters {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        Workers.Here here = engine.workers.here();
+        Workers.Here here = context.workers().here();
         Waiter waiter = start(name, terms, wait, patience, here);
         try {
-            here.await(waiter.done);
+            here.await(waiter.done());
         } catch (InterruptedException e) {
             abandon(waiter);
-            takeBack(waiter.done);
+            takeBack(waiter);
             throw e;
         }
-        return Engine.result(waiter.done);
+        return EngineContext.result(waiter.done());
     }
 
     /** Acquires without a thread of the caller. A lease that comes when the future is already complete is released. */
     CompletableFuture<Optional<Lease>> acquireAsync(String name, Terms terms, long patience) {
         CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
-        Waiter waiter = start(name, terms, true, patience, engine.workers.waiting());
+        Waiter waiter = start(name, terms, true, patience, context.workers().waiting());
         // On a waiting thread, because the user's own stages run there.
-        CompletableFuture<?> unused = waiter.done.whenComplete((lease, error) -> engine.workers
-                .waiting()
-                .execute(() -> {
+        CompletableFuture<?> unused = waiter.done()
+                .whenComplete((lease, error) -> context.workers().waiting().execute(() -> {
                     boolean taken = error != null ? given.completeExceptionally(error) : given.complete(lease);
                     if (!taken) {
-                        takeBack(waiter.done);
+                        takeBack(waiter);
                     }
                 }));
         unused = given.whenComplete((lease, error) -> abandon(waiter));
@@ -78,15 +77,15 @@ final class Waiters {
     }
 
     private Waiter start(String name, Terms terms, boolean wait, long patience, Executor on) {
-        Waiter waiter = new Waiter(name, terms, wait && patience > 0, engine.time.nanoTime(), patience, on);
-        engine.mutex.lock();
+        Waiter waiter = new Waiter(context, name, terms, wait && patience > 0, patience, on);
+        context.lock();
         try {
-            if (engine.closed) {
-                throw engine.closed();
+            if (context.isClosed()) {
+                throw context.closedException();
             }
-            waiter.number = ++numbers;
-            if (!waiter.inLine) {
-                if (engine.ownHold(name) != null) {
+            waiter.arrived(++numbers);
+            if (!waiter.inLine()) {
+                if (holds.ownHold(name) != null) {
                     finish(waiter, Optional.empty(), null);
                 } else {
                     outsideLines.add(waiter);
@@ -96,17 +95,17 @@ final class Waiters {
             }
             LinkedHashSet<Waiter> line = lines.computeIfAbsent(name, n -> new LinkedHashSet<>());
             line.add(waiter);
-            if (patience > Nanos.of(terms.lease()) && waiter.runsOwnCalls) {
-                waiter.warning = engine.alarms.at(waiter.start + Nanos.of(terms.lease()), () -> warnOfSelf(waiter));
+            if (patience > Nanos.of(terms.lease()) && waiter.runsOwnCalls()) {
+                waiter.warnAfterOneLease(() -> warnOfSelf(waiter));
             }
             if (line.size() == 1) {
                 askOrPark(waiter);
             } else {
-                waiter.alarm = engine.alarms.at(waiter.end, () -> finish(waiter, Optional.empty(), null));
+                waiter.setAlarm(waiter.end(), () -> finish(waiter, Optional.empty(), null));
             }
             return waiter;
         } finally {
-            engine.mutex.unlock();
+            context.unlock();
         }
     }
 
@@ -117,15 +116,15 @@ final class Waiters {
      */
     private void askOrPark(Waiter head) {
         // If the hold is found to have ended just now, that is told to whoever pauses; he would ask twice.
-        head.state = Waiter.State.QUEUED;
-        Hold own = engine.ownHold(head.name);
+        head.unpause();
+        Hold own = holds.ownHold(head.name());
         if (own == null) {
             ask(head);
-        } else if (!engine.guarantees.fair()) {
-            park(head, head.end);
+        } else if (!context.guarantees().fair()) {
+            park(head, head.end());
         } else {
-            long now = engine.time.nanoTime();
-            long until = own.placeFrom(head, now);
+            long now = context.now();
+            long until = head.joinsStoreQueueAt(own, now);
             if (Nanos.reached(now, until)) {
                 ask(head);
             } else {
@@ -135,10 +134,8 @@ final class Waiters {
     }
 
     private void park(Waiter head, long until) {
-        head.state = Waiter.State.PAUSING;
-        engine.alarms.cancel(head.alarm);
-        head.alarm = engine.alarms.at(Nanos.earlier(until, head.end), () -> {
-            if (Nanos.reached(engine.time.nanoTime(), head.end)) {
+        head.pauseUntil(until, () -> {
+            if (head.isOver(context.now())) {
                 finish(head, Optional.empty(), null);
             } else {
                 askOrPark(head);
@@ -147,26 +144,18 @@ final class Waiters {
     }
 
     private void ask(Waiter waiter) {
-        waiter.asksItself = true;
-        Duration left = waiter.left(engine.time.nanoTime());
+
+        Duration left = waiter.left(context.now());
         Claim claim = begin(waiter, left);
-        engine.events.tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
-        waiter.call = engine.gateway.acquire(
-                claim, left, waiter.on, (attempt, error) -> answered(waiter, claim, attempt, error));
+        context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+        waiter.send(claim, left, (attempt, error) -> answered(waiter, claim, attempt, error));
     }
 
     private Claim begin(Waiter waiter, Duration left) {
-        engine.alarms.cancel(waiter.alarm);
-        waiter.alarm = null;
-        waiter.call = null;
-        waiter.state = Waiter.State.CALLING;
-        Claim claim = Claim.of(waiter.name, engine.newOwner(), waiter.terms.lease());
-        waiter.claim = claim;
-        waiter.askedAt = engine.time.nanoTime();
-        waiter.lastInLine = numbers;
-        long latest = Nanos.of(left) + 2 * engine.callTimeout;
+        Claim claim = waiter.beginAttempt(numbers);
+        long latest = Nanos.of(left) + 2 * context.callTimeout();
         if (latest < Nanos.FOREVER) {
-            watchForHang(waiter, claim, engine.time.nanoTime() + latest);
+            watchForHang(waiter, claim, context.now() + latest);
         }
         return claim;
     }
@@ -177,55 +166,56 @@ final class Waiters {
         LinkedHashSet<Waiter> line = lines.get(name);
         Waiter head = line == null ? null : line.iterator().next();
         return head != null
-                        && head.state == Waiter.State.PAUSING
-                        && !engine.closed
-                        && !Nanos.reached(engine.time.nanoTime(), head.end)
+                        && head.state() == Waiter.State.PAUSING
+                        && !context.isClosed()
+                        && !head.isOver(context.now())
                 ? head
                 : null;
     }
 
-    /** He gets the lock with the claim of this client that served another until now: {@link Hold#mayServe}. */
-    void takesTurn(Waiter waiter, Hold hold) {
-        finish(waiter, Optional.of(engine.hold(hold, hold.acquiredAt - waiter.start)), null);
+    /** Ends the wait with a lease. */
+    void grant(Waiter waiter, Hold hold) {
+        waiter.grant(hold);
+        finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
     }
 
     /** The store is asked for this one by whoever releases; {@link #passed} is to be told of the answer. */
     Claim isAsked(Waiter waiter) {
-        waiter.asksItself = false;
+
         return begin(waiter, Duration.ZERO);
     }
 
     /** What came of asking for him: an attempt, or none, with what was thrown if it may be on its way. */
     void passed(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
-        boolean unknown = attempt == null && error != null && Engine.mayHaveTakenEffect(error);
+        boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
         if (attempt != null || unknown) {
-            engine.events.tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+            context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
         }
         if (attempt != null) {
             answered(waiter, claim, attempt, null);
             return;
         }
-        engine.alarms.cancel(waiter.orphan);
+        waiter.callReturned();
         if (unknown) {
-            engine.undos.add(claim, 0, true);
+            undos.add(claim, 0, true);
         }
-        if (waiter.state == Waiter.State.CALLING && waiter.claim != null && waiter.claim.equals(claim)) {
+        if (waiter.state() == Waiter.State.CALLING && waiter.isLatest(claim)) {
             // Somebody else's failure is not his: he asks himself.
-            if (Nanos.reached(engine.time.nanoTime(), waiter.end)) {
+            if (waiter.isOver(context.now())) {
                 finish(waiter, Optional.empty(), null);
             } else {
-                waiter.pause = 0;
+                waiter.resetBackOff();
                 askOrPark(waiter);
             }
         }
     }
 
     private void watchForHang(Waiter waiter, Claim claim, long due) {
-        waiter.alarm = engine.alarms.at(due, () -> {
-            long now = engine.time.nanoTime();
-            if (now - due > engine.callTimeout) {
+        waiter.setAlarm(due, () -> {
+            long now = context.now();
+            if (now - due > context.callTimeout()) {
                 // This alarm is late itself: the whole process was stopped, and the call with it.
-                watchForHang(waiter, claim, now + 2 * engine.callTimeout);
+                watchForHang(waiter, claim, now + 2 * context.callTimeout());
             } else {
                 hung(waiter, claim);
             }
@@ -234,15 +224,13 @@ final class Waiters {
 
     /** The backend has broken its word to come back in time. The line goes on without it. */
     private void hung(Waiter waiter, Claim claim) {
-        if (waiter.call != null) {
-            waiter.call.interrupt();
-        }
-        engine.undos.add(claim, 0, true);
+        waiter.interruptCall();
+        undos.add(claim, 0, true);
         finish(
                 waiter,
                 Optional.empty(),
                 new LockStoreException(
-                        engine.store,
+                        context.store(),
                         "acquire of '" + Claim.printable(claim.name()) + "' did not come back",
                         "check that the store answers; nothing stays acquired",
                         true,
@@ -250,89 +238,60 @@ final class Waiters {
     }
 
     private void answered(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
-        engine.mutex.lock();
+        context.lock();
         try {
-            engine.alarms.cancel(waiter.orphan);
-            if (waiter.state == Waiter.State.CALLING) {
-                engine.alarms.cancel(waiter.alarm);
+            waiter.callReturned();
+            if (waiter.state() == Waiter.State.CALLING) {
+                waiter.cancelAlarm();
             }
             Throwable failure = error;
             Grant grant = null;
             if (failure == null) {
                 grant = attempt == null ? null : attempt.grant().orElse(null);
-                String wrong = attempt == null ? "it answered null" : grant == null ? null : engine.wrong(grant, claim);
+                String wrong =
+                        attempt == null ? "it answered null" : grant == null ? null : context.checkGrant(grant, claim);
                 if (wrong != null) {
-                    failure = engine.senseless("acquire", claim.name(), wrong);
+                    failure = context.invalidResponse("acquire", claim.name(), wrong);
                 }
             }
             if (failure != null) {
-                if (Engine.mayHaveTakenEffect(failure)) {
-                    engine.undos.add(claim, 0, true);
+                if (EngineContext.mayHaveTakenEffect(failure)) {
+                    undos.add(claim, 0, true);
                 }
                 grant = null;
             }
-            long now = engine.time.nanoTime();
+            long now = context.now();
             if (grant != null) {
-                boolean wanted = waiter.state != Waiter.State.DONE && !engine.closed;
-                // Of an earlier question of his, who was in line at that time is not known any more.
-                Claim latest = waiter.claim;
-                long lastInLine = latest != null && latest.equals(claim) ? waiter.lastInLine : 0;
-                Hold hold = new Hold(
-                        grant,
-                        engine.turns,
-                        lastInLine,
-                        waiter.terms.holdAtMost(),
-                        now,
-                        waiter.threadId,
-                        waiter.acquiredHere);
-                if (wanted && !Nanos.reached(now, hold.end) && !engine.outdated(grant)) {
-                    finish(waiter, Optional.of(engine.hold(hold, now - waiter.start)), null);
+                boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
+                Hold hold = waiter.firstTurn(grant, now);
+                if (wanted && !hold.isExpired(now) && !holds.outdated(grant)) {
+                    grant(waiter, hold);
                     return;
                 }
                 // Too late for its deadline, for its caller, or behind a newer one: to be counted on by nobody.
-                engine.undos.add(claim, hold.token, false);
+                undos.add(claim, hold.token(), false);
             }
-            if (waiter.state == Waiter.State.DONE) {
+            if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
             if (failure != null) {
                 finish(waiter, Optional.empty(), failure);
-            } else if (!waiter.inLine || Nanos.reached(now, waiter.end)) {
+            } else if (!waiter.inLine() || waiter.isOver(now)) {
                 finish(waiter, Optional.empty(), null);
             } else {
                 pause(waiter, grant == null ? attempt : null, now);
             }
         } finally {
-            engine.mutex.unlock();
+            context.unlock();
         }
     }
 
-    /**
-     * Until the next question: doubled from try to try while one lease is in the way, and as at first where another has begun
-     * since, because a lock that goes round is free soon. Never past the known end of the holder's lease or of the wait.
-     */
     private void pause(Waiter head, @Nullable Attempt held, long now) {
-        if (engine.ownHold(head.name) != null) {
-            park(head, head.end);
-            return;
+        if (holds.ownHold(head.name()) != null) {
+            park(head, head.end());
+        } else {
+            head.pauseUntil(head.nextRetry(held, now), () -> ask(head));
         }
-        long shortest = held == null ? engine.callTimeout / 16 : Nanos.of(held.pause());
-        boolean first = head.pause == 0;
-        boolean another = false;
-        if (held != null && held.rest().isPresent()) {
-            long rest = Nanos.of(held.rest().get());
-            // Counted from before the question it ends later than the last one did, counted from after its answer.
-            another = !first && head.askedAt + rest - head.heldUntil > 1_000_000;
-            head.heldUntil = now + rest;
-        }
-        head.pause = first || another ? shortest : Math.min(head.pause * 2, shortest * LONGEST_PAUSE);
-        long wake = now + head.pause / 2 + engine.jitter.nextLong(head.pause / 2 + 1);
-        if (held != null && held.rest().isPresent()) {
-            wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
-        }
-        head.state = Waiter.State.PAUSING;
-        engine.alarms.cancel(head.alarm);
-        head.alarm = engine.alarms.at(Nanos.earlier(wake, head.end), () -> ask(head));
     }
 
     /** This client's own hold of the name has ended: whoever is first in line asks now. */
@@ -340,101 +299,79 @@ final class Waiters {
         LinkedHashSet<Waiter> line = lines.get(name);
         if (line != null) {
             Waiter head = line.iterator().next();
-            if (head.state == Waiter.State.PAUSING) {
-                head.pause = 0;
+            if (head.state() == Waiter.State.PAUSING) {
+                head.resetBackOff();
                 askOrPark(head);
             }
         }
     }
 
     private void finish(Waiter waiter, Optional<Lease> lease, @Nullable Throwable failure) {
-        if (waiter.state == Waiter.State.DONE) {
+        if (waiter.state() == Waiter.State.DONE) {
             return;
         }
-        waiter.state = Waiter.State.DONE;
-        engine.alarms.cancel(waiter.alarm);
-        engine.alarms.cancel(waiter.warning);
-        if (lease.isEmpty()) {
-            Claim claim = waiter.claim;
-            engine.events.waited(
-                    waiter.name, claim == null ? "" : claim.owner(), engine.time.nanoTime() - waiter.start, failure);
-        }
-        if (!waiter.inLine) {
+        waiter.finish(failure);
+        if (!waiter.inLine()) {
             outsideLines.remove(waiter);
         } else {
-            LinkedHashSet<Waiter> line = lines.get(waiter.name);
+            LinkedHashSet<Waiter> line = lines.get(waiter.name());
             if (line != null) {
                 boolean wasHead = line.iterator().next() == waiter;
                 line.remove(waiter);
                 if (line.isEmpty()) {
-                    lines.remove(waiter.name);
-                } else if (wasHead && !engine.closed) {
+                    lines.remove(waiter.name());
+                } else if (wasHead && !context.isClosed()) {
                     Waiter head = line.iterator().next();
-                    engine.alarms.cancel(head.alarm);
+                    head.cancelAlarm();
                     askOrPark(head);
                 }
             }
         }
         if (failure != null) {
-            waiter.done.completeExceptionally(failure);
+            waiter.done().completeExceptionally(failure);
         } else {
-            waiter.done.complete(lease);
+            waiter.done().complete(lease);
         }
     }
 
     /** Nobody waits for this any more. What its call to the store brings is undone when it comes. */
     private void abandon(Waiter waiter) {
-        engine.mutex.lock();
+        context.lock();
         try {
-            if (waiter.state == Waiter.State.DONE) {
+            if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
-            abandonCall(waiter);
+            waiter.abandonCall(undos);
             finish(waiter, Optional.empty(), null);
         } finally {
-            engine.mutex.unlock();
+            context.unlock();
         }
     }
 
-    private void abandonCall(Waiter waiter) {
-        Claim claim = waiter.claim;
-        // A thread that runs its own calls can only be here when its call has not begun, and never will.
-        boolean underWay = !waiter.runsOwnCalls || !waiter.asksItself;
-        if (waiter.state == Waiter.State.CALLING && underWay && claim != null) {
-            if (waiter.call != null) {
-                waiter.call.interrupt();
+    /** Releases a lease that its caller no longer wants. */
+    private void takeBack(Waiter waiter) {
+        context.lock();
+        try {
+            Hold hold = waiter.granted();
+            if (hold != null && hold.isActive()) {
+                holds.giveUp(hold);
             }
-            // Even if the call never comes back, its claim is not left to itself.
-            waiter.orphan = engine.alarms.at(
-                    engine.time.nanoTime() + engine.callTimeout, () -> engine.undos.add(claim, 0, true));
-        }
-    }
-
-    /** Releases the lease of a result that has no taker. */
-    private void takeBack(CompletableFuture<Optional<Lease>> done) {
-        if (done.isDone() && !done.isCompletedExceptionally()) {
-            done.join().ifPresent(lease -> {
-                engine.mutex.lock();
-                try {
-                    Hold hold = lease.hold;
-                    if (hold.state == Hold.State.HELD) {
-                        engine.giveUp(hold);
-                    }
-                } finally {
-                    engine.mutex.unlock();
-                }
-            });
+        } finally {
+            context.unlock();
         }
     }
 
     private void warnOfSelf(Waiter waiter) {
-        Hold hold = engine.ownHold(waiter.name);
-        if (hold != null && hold.threadId == waiter.threadId && waiter.state != Waiter.State.DONE) {
-            Throwable both = new Throwable("acquire is waiting here", waiter.acquiredHere);
-            both.addSuppressed(hold.acquiredHere);
+        Hold hold = holds.ownHold(waiter.name());
+        if (hold != null
+                && hold.caller().threadId() == waiter.caller().threadId()
+                && waiter.state() != Waiter.State.DONE) {
+            Throwable both =
+                    new Throwable("acquire is waiting here", waiter.caller().stack());
+            both.addSuppressed(hold.caller().stack());
             LOG.log(
                     Level.WARNING,
-                    "a thread waits for the lock '" + Claim.printable(waiter.name)
+                    "a thread waits for the lock '" + Claim.printable(waiter.name())
                             + "' that it acquired itself and still holds:"
                             + " leases are not re-entrant, so it waits for itself",
                     both);
@@ -446,10 +383,8 @@ final class Waiters {
         List<Waiter> all = new ArrayList<>(outsideLines);
         lines.values().forEach(all::addAll);
         for (Waiter waiter : all) {
-            if (waiter.state == Waiter.State.CALLING && waiter.call != null) {
-                waiter.call.interrupt();
-            }
-            finish(waiter, Optional.empty(), engine.closed());
+            waiter.interruptCall();
+            finish(waiter, Optional.empty(), context.closedException());
         }
     }
 

@@ -1,10 +1,10 @@
 package dev.mortise.lock;
 
+import static dev.mortise.lock.Engine.holdOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.SimulatedClient.Fate;
-import dev.mortise.lock.Waiter.Terms;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -68,7 +68,7 @@ class EngineTest {
     }
 
     private Lease take(SimulatedClient client, Terms terms) {
-        CompletableFuture<Optional<Lease>> future = client.engine.waiters.acquireAsync("n", terms, 1);
+        CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", terms, 1);
         advance(6);
         return future.join().orElseThrow();
     }
@@ -79,7 +79,8 @@ class EngineTest {
 
     /** Releases without waiting for the store's word. */
     private void letGo(Lease lease) {
-        CompletableFuture<Boolean> unused = a.engine.release(lease.hold, task -> world.schedule(Duration.ZERO, task));
+        CompletableFuture<Boolean> unused =
+                a.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
     }
 
     private List<LockEvent.Kind> kinds(SimulatedClient client) {
@@ -93,10 +94,10 @@ class EngineTest {
     void deadlineCountsFromTheSend() {
         a.fates.add(Fate.REPLY_SLOW);
         long sent = world.nanoTime();
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
         world.advance(CALL_TIMEOUT);
         Lease lease = future.join().orElseThrow();
-        assertThat(lease.hold.end - sent)
+        assertThat(holdOf(lease).end() - sent)
                 .isEqualTo(LEASE.minus(LEASE.dividedBy(100)).minusMillis(2).toNanos());
     }
 
@@ -105,7 +106,7 @@ class EngineTest {
     void lateGrantIsReleased() {
         a.fates.add(Fate.REPLY_VERY_LATE);
         Terms shortLease = new Terms(Duration.ofSeconds(1), Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", shortLease, 10_000_000_000L);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", shortLease, 10_000_000_000L);
         advance(1_300);
         assertThat(store.holder("n")).as("the claim that took effect late").isPresent();
         assertThat(future).isNotDone();
@@ -120,11 +121,11 @@ class EngineTest {
     void isHeldIsNeverLate() {
         Lease lease = acquire(a);
         a.stop(Duration.ofMinutes(1));
-        world.advance(Duration.ofNanos(lease.hold.end - world.nanoTime() - 1));
+        world.advance(Duration.ofNanos(holdOf(lease).end() - world.nanoTime() - 1));
         assertThat(lease.isHeld()).isTrue();
         assertThat(lease.remaining()).isEqualTo(Duration.ofNanos(1));
         world.advance(Duration.ofNanos(1));
-        assertThat(lease.hold.state).as("nobody has noticed").isEqualTo(Hold.State.HELD);
+        assertThat(holdOf(lease).state()).as("nobody has noticed").isEqualTo(Hold.State.HELD);
         assertThat(lease.isHeld()).isFalse();
         assertThat(lease.remaining()).isZero();
         assertThatThrownBy(lease::ensureHeld).isInstanceOf(LeaseLostException.class);
@@ -150,7 +151,7 @@ class EngineTest {
     void renewalsAreBatched() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
-            leases.add(a.engine.waiters.acquireAsync("n" + i, TERMS, 1));
+            leases.add(a.engine.acquireAsync("n" + i, TERMS, 1));
             advance(1);
         }
         advance(6);
@@ -165,9 +166,9 @@ class EngineTest {
     void unansweredRenewalIsRepeated() {
         Lease lease = acquire(a);
         a.fates.addAll(List.of(Fate.REQUEST_LOST, Fate.REFUSED, Fate.REPLY_LOST, Fate.BUG, Fate.NONSENSE));
-        long end = lease.hold.end;
+        long end = holdOf(lease).end();
         advance(1_010);
-        assertThat(lease.hold.end).isEqualTo(end);
+        assertThat(holdOf(lease).end()).isEqualTo(end);
         world.advance(Duration.ofNanos(end - world.nanoTime()));
         assertThat(lease.isHeld()).isTrue();
         assertThat(kinds(a)).contains(LockEvent.Kind.UNCERTAIN, LockEvent.Kind.RENEWED);
@@ -180,7 +181,7 @@ class EngineTest {
     void partialAnswer() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
         for (int i = 0; i < 10; i++) {
-            leases.add(a.engine.waiters.acquireAsync("n" + i, TERMS, 1));
+            leases.add(a.engine.acquireAsync("n" + i, TERMS, 1));
         }
         advance(6);
         a.fates.add(Fate.PARTIAL);
@@ -196,7 +197,7 @@ class EngineTest {
             VirtualTime time = new VirtualTime();
             InMemoryBackend memory = new InMemoryBackend(time);
             SimulatedClient client = new SimulatedClient(0, time, memory);
-            CompletableFuture<Optional<Lease>> future = client.engine.waiters.acquireAsync("n", TERMS, 1);
+            CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", TERMS, 1);
             time.advance(Duration.ofMillis(6));
             Lease lease = future.join().orElseThrow();
             List<Long> told = new ArrayList<>();
@@ -207,7 +208,7 @@ class EngineTest {
             for (int i = 0; i < 40; i++) {
                 client.fates.add(fate);
             }
-            long end = lease.hold.end;
+            long end = holdOf(lease).end();
             time.advance(Duration.ofSeconds(4));
             assertThat(told).as("with " + fate).containsExactly(end);
             assertThat(lease.isHeld()).isFalse();
@@ -222,7 +223,7 @@ class EngineTest {
         assertThat(a.renewCalls).isEqualTo(1);
         a.stop(Duration.ofMillis(2_500)); // with the answer on its way: it is read first when the process goes on
         advance(2_505);
-        assertThat(lease.hold.state).isEqualTo(Hold.State.LOST);
+        assertThat(holdOf(lease).state()).isEqualTo(Hold.State.LOST);
         assertThat(lease.isHeld()).isFalse();
         advance(1_000);
         assertThat(lease.isHeld()).isFalse();
@@ -250,7 +251,7 @@ class EngineTest {
     @Test
     void laterGrantRevokesTheEarlier() {
         Lease first = acquire(a);
-        CompletableFuture<Optional<Lease>> second = a.engine.waiters.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
         store.evict("n");
         advance(1_100);
         assertThat(first.isHeld()).isFalse();
@@ -261,7 +262,7 @@ class EngineTest {
     @Test
     void outdatedGrant() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> slow = a.engine.waiters.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> slow = a.engine.acquireAsync("n", TERMS, 0);
         advance(10);
         store.evict("n");
         Lease later = acquire(a);
@@ -278,7 +279,7 @@ class EngineTest {
     @Test
     void unknownAcquireIsUndone() {
         a.fates.add(Fate.REPLY_LOST);
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
         world.advance(CALL_TIMEOUT);
         assertThatThrownBy(future::join).hasCauseInstanceOf(LockStoreException.class);
         advance(6);
@@ -289,7 +290,7 @@ class EngineTest {
     @Test
     void requestThatArrivesAfterItsUndo() {
         a.fates.add(Fate.REQUEST_LATE);
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
         advance(600);
         assertThat(future).isCompletedExceptionally();
         assertThat(store.holder("n")).as("the ghost").isPresent();
@@ -304,7 +305,7 @@ class EngineTest {
     void undoIsRepeated() {
         a.fates.addAll(List.of(Fate.REPLY_LOST, Fate.REQUEST_LOST, Fate.REFUSED, Fate.HUNG, Fate.NONSENSE, Fate.BUG));
         Terms longLease = new Terms(Duration.ofMinutes(5), Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", longLease, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", longLease, 1);
         world.advance(Duration.ofSeconds(30));
         assertThat(future).isCompletedExceptionally();
         assertThat(a.fates).isEmpty();
@@ -371,7 +372,6 @@ class EngineTest {
         for (int i = 0; i < 1000; i++) {
             int number = i;
             CompletableFuture<Void> unused = a.engine
-                    .waiters
                     .acquireAsync("n", TERMS, Nanos.FOREVER)
                     .thenAccept(lease -> {
                         served.add(number);
@@ -391,11 +391,11 @@ class EngineTest {
     @Test
     void ownHoldIsNotAskedFor() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> next = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         int before = a.calls - a.renewCalls;
         world.advance(Duration.ofMinutes(1));
         assertThat(a.calls - a.renewCalls - before).isZero();
-        CompletableFuture<Optional<Lease>> attempt = a.engine.waiters.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> attempt = a.engine.acquireAsync("n", TERMS, 0);
         advance(0);
         assertThat(attempt.join()).as("a try").isEmpty();
         assertThat(a.calls - a.renewCalls - before).isZero();
@@ -409,7 +409,7 @@ class EngineTest {
     void neverPastAKnownExpiry() {
         acquire(b);
         b.stop(Duration.ofDays(1)); // and is never heard of again
-        CompletableFuture<Optional<Lease>> next = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(2_990);
         assertThat(next).isNotDone();
         advance(20);
@@ -422,7 +422,7 @@ class EngineTest {
         Duration minute = Duration.ofMinutes(1);
         Claim held = Claim.of("n", "elsewhere", minute);
         store.acquire(held, Duration.ZERO);
-        CompletableFuture<Optional<Lease>> next = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(5_000);
         int before = a.calls;
         advance(1_000);
@@ -445,17 +445,20 @@ class EngineTest {
     void lastQuestionAtTheEnd() {
         Lease held = acquire(b);
         CompletableFuture<Optional<Lease>> wait =
-                a.engine.waiters.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
+                a.engine.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
         advance(499);
-        held.hold.state = Hold.State.RELEASED; // not told to anybody: only a question can find out
-        store.release(held.hold.claim);
+        holdOf(held)
+                .finish(
+                        Hold.State.RELEASED,
+                        new Alarms(world, target -> {})); // not told to anybody: only a question can find out
+        store.release(holdOf(held).claim());
         advance(1);
         assertThat(wait).as("asks").isNotDone();
         advance(4);
         assertThat(wait.join()).isPresent();
 
         CompletableFuture<Optional<Lease>> vain =
-                b.engine.waiters.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
+                b.engine.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
         advance(500 + 4);
         assertThat(vain.join()).isEmpty();
     }
@@ -464,7 +467,7 @@ class EngineTest {
     @Test
     void futureCompletedByItsUser() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> cancelled = a.engine.waiters.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> cancelled = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
         advance(100);
         assertThat(store.holder("n")).isPresent();
         cancelled.cancel(true);
@@ -473,8 +476,8 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
 
         Lease held = acquire(b);
-        CompletableFuture<Optional<Lease>> first = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> second = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(1_000);
         first.complete(Optional.empty());
         held.close();
@@ -487,9 +490,9 @@ class EngineTest {
     void hungAcquire() {
         a.fates.add(Fate.HUNG);
         CompletableFuture<Optional<Lease>> hung =
-                a.engine.waiters.acquireAsync("n", TERMS, Duration.ofMillis(100).toNanos());
+                a.engine.acquireAsync("n", TERMS, Duration.ofMillis(100).toNanos());
         CompletableFuture<Optional<Lease>> next =
-                a.engine.waiters.acquireAsync("n", TERMS, Duration.ofSeconds(5).toNanos());
+                a.engine.acquireAsync("n", TERMS, Duration.ofSeconds(5).toNanos());
         advance(100 + 2 * CALL_TIMEOUT.toMillis());
         assertThat(hung).isCompletedExceptionally();
         advance(500);
@@ -501,7 +504,7 @@ class EngineTest {
     void stoppedDuringAnAcquire() {
         a.fates.add(Fate.REPLY_VERY_LATE);
         CompletableFuture<Optional<Lease>> wait =
-                a.engine.waiters.acquireAsync("n", TERMS, Duration.ofSeconds(1).toNanos());
+                a.engine.acquireAsync("n", TERMS, Duration.ofSeconds(1).toNanos());
         a.stop(Duration.ofMinutes(5));
         advance(Duration.ofMinutes(5).toMillis() + 500);
         assertThat(wait.join()).as("an answer, and not a failure").isEmpty();
@@ -511,8 +514,8 @@ class EngineTest {
     @Test
     void failureIsNotShared() {
         a.fates.add(Fate.REFUSED);
-        CompletableFuture<Optional<Lease>> first = a.engine.waiters.acquireAsync("n", TERMS, LEASE.toNanos());
-        CompletableFuture<Optional<Lease>> second = a.engine.waiters.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
         advance(20);
         assertThatThrownBy(first::join).hasCauseInstanceOf(LockStoreException.class);
         assertThat(second.join()).isPresent();
@@ -522,7 +525,7 @@ class EngineTest {
     @Test
     void nonsenseIsAFailure() {
         a.fates.add(Fate.NONSENSE);
-        CompletableFuture<Optional<Lease>> future = a.engine.waiters.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
         advance(10);
         assertThatThrownBy(future::join)
                 .hasCauseInstanceOf(LockStoreException.class)
@@ -538,8 +541,8 @@ class EngineTest {
     @Test
     void passedOnInOneCall() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> first = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> second = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(10);
         int calls = a.calls;
         a.events.clear();
@@ -548,7 +551,7 @@ class EngineTest {
         advance(5);
         Lease next = first.join().orElseThrow();
         assertThat(next.token()).isGreaterThan(held.token());
-        assertThat(next.hold.end - sent)
+        assertThat(holdOf(next).end() - sent)
                 .isEqualTo(LEASE.minus(LEASE.dividedBy(100)).minusMillis(2).toNanos());
         advance(1_000);
         assertThat(second).as("its own client holds the lock").isNotDone();
@@ -566,11 +569,11 @@ class EngineTest {
     @Test
     void notPassedOn() {
         Lease held = acquire(b);
-        CompletableFuture<Optional<Lease>> next = b.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = b.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(10);
         int calls = b.calls;
         b.events.clear();
-        CompletableFuture<Boolean> unused = b.engine.release(held.hold, task -> world.schedule(Duration.ZERO, task));
+        CompletableFuture<Boolean> unused = b.engine.release(holdOf(held), task -> world.schedule(Duration.ZERO, task));
         advance(10);
         assertThat(next.join()).isPresent();
         assertThat(b.calls - calls).isEqualTo(2);
@@ -585,24 +588,24 @@ class EngineTest {
             InMemoryBackend backend = new InMemoryBackend(time);
             SimulatedClient client = new SimulatedClient(0, time, backend);
             Executor soon = task -> time.schedule(Duration.ZERO, task);
-            CompletableFuture<Optional<Lease>> acquired = client.engine.waiters.acquireAsync("n", TERMS, 1);
+            CompletableFuture<Optional<Lease>> acquired = client.engine.acquireAsync("n", TERMS, 1);
             time.advance(Duration.ofMillis(6));
             Lease held = acquired.join().orElseThrow();
-            CompletableFuture<Optional<Lease>> next = client.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
-            CompletableFuture<Optional<Lease>> last = client.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+            CompletableFuture<Optional<Lease>> next = client.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+            CompletableFuture<Optional<Lease>> last = client.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
             time.advance(Duration.ofMillis(10));
             client.fates.add(fate);
-            CompletableFuture<Boolean> unused = client.engine.release(held.hold, soon);
+            CompletableFuture<Boolean> unused = client.engine.release(holdOf(held), soon);
             time.advance(LEASE.multipliedBy(3));
             // A call that does not come back within its time at all fails for whom it was, as an acquire does.
             boolean endless = fate == Fate.HUNG || fate == Fate.REPLY_VERY_LATE;
             if (endless) {
                 assertThat(next).as(fate.name()).isCompletedExceptionally();
             } else {
-                unused = client.engine.release(next.join().orElseThrow().hold, soon);
+                unused = client.engine.release(holdOf(next.join().orElseThrow()), soon);
                 time.advance(LEASE);
             }
-            unused = client.engine.release(last.join().orElseThrow().hold, soon);
+            unused = client.engine.release(holdOf(last.join().orElseThrow()), soon);
             time.advance(LEASE.multipliedBy(4));
             assertThat(backend.holder("n")).as(fate.name()).isEmpty();
             assertThat(client.engine.contents()).as(fate.name()).isEqualTo(EMPTY);
@@ -614,8 +617,8 @@ class EngineTest {
     @Test
     void passedOnToOneWhoIsGone() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> gone = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> next = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> gone = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(10);
         a.fates.add(Fate.REPLY_SLOW);
         letGo(held);
@@ -632,7 +635,7 @@ class EngineTest {
     @Test
     void passedOnTooLate() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> next = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(10);
         store.evict("n");
         Lease other = acquire(b);
@@ -640,7 +643,8 @@ class EngineTest {
         advance(100);
         assertThat(held.loss()).isPresent();
         assertThat(next).isNotDone();
-        CompletableFuture<Boolean> unused = b.engine.release(other.hold, task -> world.schedule(Duration.ZERO, task));
+        CompletableFuture<Boolean> unused =
+                b.engine.release(holdOf(other), task -> world.schedule(Duration.ZERO, task));
         advance(500);
         assertThat(next.join()).isPresent();
     }
@@ -735,7 +739,7 @@ class EngineTest {
     @Test
     void handOver() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> waiter = b.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> waiter = b.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         String ticket = detach(held);
         assertThat(held.isHeld()).isFalse();
         assertThatThrownBy(held::ensureHeld).hasMessageContaining("detached");
@@ -806,14 +810,14 @@ class EngineTest {
     @Test
     void close() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> wait = a.engine.waiters.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         assertThat(a.engine.close()).isTrue();
         assertThat(a.engine.close()).isFalse();
         advance(0);
         assertThat(held.isHeld()).isFalse();
         assertThatThrownBy(wait::join).hasCauseInstanceOf(IllegalStateException.class);
         assertThat(store.holder("n")).isEmpty();
-        assertThatThrownBy(() -> a.engine.waiters.acquireAsync("n", TERMS, 1)).hasMessageContaining("closed");
+        assertThatThrownBy(() -> a.engine.acquireAsync("n", TERMS, 1)).hasMessageContaining("closed");
     }
 
     /** Closing ends within the call timeout when the store is dead, also from within a callback. */
@@ -827,7 +831,6 @@ class EngineTest {
             closed.add(world.nanoTime() - start);
         });
         CompletableFuture<Void> other = a.engine
-                .waiters
                 .acquireAsync("m", TERMS, 1)
                 .thenAccept(lease -> lease.orElseThrow().onLoss(loss -> {}));
         advance(10);
@@ -845,7 +848,7 @@ class EngineTest {
     @Test
     void grantedDuringClose() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> wait = a.engine.waiters.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, 1);
         advance(100);
         a.engine.close();
         advance(0);
@@ -858,8 +861,8 @@ class EngineTest {
     @Test
     void nothingGrows() {
         for (int i = 0; i < 1000; i++) {
-            CompletableFuture<Optional<Lease>> lease = a.engine.waiters.acquireAsync("n" + i, TERMS, 1);
-            CompletableFuture<Optional<Lease>> vain = b.engine.waiters.acquireAsync("n" + i, TERMS, 50_000_000);
+            CompletableFuture<Optional<Lease>> lease = a.engine.acquireAsync("n" + i, TERMS, 1);
+            CompletableFuture<Optional<Lease>> vain = b.engine.acquireAsync("n" + i, TERMS, 50_000_000);
             advance(6);
             lease.join().orElseThrow().close();
             advance(100);

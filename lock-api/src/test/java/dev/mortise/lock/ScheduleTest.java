@@ -1,8 +1,8 @@
 package dev.mortise.lock;
 
+import static dev.mortise.lock.Engine.holdOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Waiter.Terms;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
@@ -97,7 +97,7 @@ class ScheduleTest extends VirtualTimeProperty {
                         .mapToLong(l -> l.lease.token())
                         .max()
                         .orElse(0);
-                this.future = client.engine.waiters.acquireAsync(name, terms, this.patience);
+                this.future = client.engine.acquireAsync(name, terms, this.patience);
             }
         }
 
@@ -120,19 +120,22 @@ class ScheduleTest extends VirtualTimeProperty {
 
             /** As isHeld() would answer, without asking the process, which may be stopped. */
             boolean counts(long now) {
-                return lease.hold.state == Hold.State.HELD && now - lease.hold.end < 0;
+                return holdOf(lease).state() == Hold.State.HELD
+                        && now - holdOf(lease).end() < 0;
             }
         }
 
         int losses() {
-            return (int) leases.stream().filter(l -> l.lease.hold.loss != null).count();
+            return (int) leases.stream()
+                    .filter(l -> holdOf(l.lease).lossSignal().loss().isPresent())
+                    .count();
         }
 
         /** Leases that were served with a claim that had served another. */
         int turns() {
             return leases.size()
                     - (int) leases.stream()
-                            .map(l -> l.lease.hold.claim.owner())
+                            .map(l -> holdOf(l.lease).claim().owner())
                             .distinct()
                             .count();
         }
@@ -232,7 +235,7 @@ class ScheduleTest extends VirtualTimeProperty {
 
         private void release(Known known) {
             CompletableFuture<Boolean> unused =
-                    known.client.engine.release(known.lease.hold, task -> world.schedule(Duration.ZERO, task));
+                    known.client.engine.release(holdOf(known.lease), task -> world.schedule(Duration.ZERO, task));
         }
 
         private void say(String what) {
@@ -255,7 +258,7 @@ class ScheduleTest extends VirtualTimeProperty {
             long now = world.nanoTime();
             long end = leases.stream()
                     .filter(l -> l.counts(now))
-                    .mapToLong(l -> l.lease.hold.end - now)
+                    .mapToLong(l -> holdOf(l.lease).end() - now)
                     .min()
                     .orElse(0);
             long to = end - 6_000_000 + random.nextInt(12) * 1_000_000L;
@@ -319,9 +322,9 @@ class ScheduleTest extends VirtualTimeProperty {
                 }
                 rule(!known.over || !counts, "a lost lease does not come back", known.lease);
                 known.over |= !counts;
-                Hold.State state = known.lease.hold.state;
+                Hold.State state = holdOf(known.lease).state();
                 rule(
-                        known.client.isStopped() || now - known.lease.hold.end <= 0 || state != Hold.State.HELD,
+                        known.client.isStopped() || now - holdOf(known.lease).end() <= 0 || state != Hold.State.HELD,
                         "a running process has noticed the end",
                         known.lease);
                 rule(
@@ -356,7 +359,7 @@ class ScheduleTest extends VirtualTimeProperty {
             for (Known known : leases) {
                 assertThat(known.told)
                         .as("the holder was told of its loss: " + known.lease)
-                        .isEqualTo(known.lease.hold.state == Hold.State.LOST);
+                        .isEqualTo(holdOf(known.lease).state() == Hold.State.LOST);
             }
             for (String name : NAMES) {
                 assertThat(store.holder(name))

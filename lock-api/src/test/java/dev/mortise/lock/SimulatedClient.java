@@ -76,7 +76,7 @@ final class SimulatedClient {
         this.number = number;
         this.world = world;
         this.store = store;
-        this.engine = new Engine(
+        this.engine = new Engine(new EngineContext(
                 "client" + number,
                 store.guarantees(),
                 time,
@@ -84,7 +84,7 @@ final class SimulatedClient {
                 new OneThread(),
                 CALL_TIMEOUT,
                 "c" + number,
-                List.of(events::add));
+                List.of(events::add)));
     }
 
     /** Nothing of this process runs until then; its clock goes on. */

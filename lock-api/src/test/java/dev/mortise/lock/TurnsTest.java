@@ -1,10 +1,10 @@
 package dev.mortise.lock;
 
+import static dev.mortise.lock.Engine.holdOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.SimulatedClient.Fate;
-import dev.mortise.lock.Waiter.Terms;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -54,11 +54,11 @@ class TurnsTest {
     }
 
     private CompletableFuture<Optional<Lease>> ask(SimulatedClient client, Terms terms) {
-        return client.engine.waiters.acquireAsync("n", terms, Nanos.FOREVER);
+        return client.engine.acquireAsync("n", terms, Nanos.FOREVER);
     }
 
     private CompletableFuture<Boolean> letGo(SimulatedClient client, Lease lease) {
-        return client.engine.release(lease.hold, task -> world.schedule(Duration.ZERO, task));
+        return client.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
     }
 
     /** Releases, and gives the next one time to get the lock, from the store if need be. */
@@ -102,7 +102,7 @@ class TurnsTest {
     }
 
     private static String owner(Lease lease) {
-        return lease.hold.claim.owner();
+        return holdOf(lease).claim().owner();
     }
 
     private void nothingIsLeft(SimulatedClient client) {
@@ -174,10 +174,10 @@ class TurnsTest {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
         Lease first = lease(line.get(0));
         advance(50);
-        long end = first.hold.end;
+        long end = holdOf(first).end();
         release(a, first);
         Lease second = lease(line.get(1));
-        assertThat(second.hold.end).isEqualTo(end);
+        assertThat(holdOf(second).end()).isEqualTo(end);
         assertThat(second.remaining()).isEqualTo(Duration.ofNanos(end - world.nanoTime()));
         int renewals = a.renewCalls;
         advance(10_000);
@@ -275,7 +275,7 @@ class TurnsTest {
         for (int held : new int[] {99, 100}) {
             List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
             Lease first = lease(line.get(0));
-            world.advance(Duration.ofNanos(first.hold.acquiredAt + held * 1_000_000L - world.nanoTime()));
+            world.advance(Duration.ofNanos(holdOf(first).acquiredAt() + held * 1_000_000L - world.nanoTime()));
             release(a, first);
             Lease second = lease(line.get(1));
             if (held < 100) {
@@ -296,7 +296,7 @@ class TurnsTest {
         for (int used : new int[] {89, 90}) {
             List<CompletableFuture<Optional<Lease>>> line = line(a, terms, terms);
             Lease first = lease(line.get(0));
-            world.advance(Duration.ofNanos(first.hold.grant.since() + used * 1_000_000L - world.nanoTime()));
+            world.advance(Duration.ofNanos(holdOf(first).grant().since() + used * 1_000_000L - world.nanoTime()));
             release(a, first);
             Lease second = lease(line.get(1));
             if (used < 90) {
@@ -348,7 +348,7 @@ class TurnsTest {
         List<CompletableFuture<Optional<Lease>>> line = line(a, TERMS, longer, longer, TERMS);
         for (int i = 0; i < 4; i++) {
             Lease lease = lease(line.get(i));
-            assertThat(lease.hold.grant.lease()).isEqualTo(LEASE.multipliedBy(i == 1 || i == 2 ? 2 : 1));
+            assertThat(holdOf(lease).grant().lease()).isEqualTo(LEASE.multipliedBy(i == 1 || i == 2 ? 2 : 1));
             if (i > 0) {
                 if (i == 2) {
                     assertTurn(lease(line.get(i - 1)), lease);
@@ -450,8 +450,8 @@ class TurnsTest {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
         List<CompletableFuture<Optional<Lease>>> line = line(client, TERMS);
         Lease first = lease(line.get(0));
-        CompletableFuture<Optional<Lease>> none = client.engine.waiters.acquireAsync(
-                "n", TERMS, Duration.ofMillis(50).toNanos());
+        CompletableFuture<Optional<Lease>> none =
+                client.engine.acquireAsync("n", TERMS, Duration.ofMillis(50).toNanos());
         advance(60);
         assertThat(none.join()).isEmpty();
         release(client, first);

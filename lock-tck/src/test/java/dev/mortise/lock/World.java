@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
-import dev.mortise.lock.Waiter.Terms;
+import static dev.mortise.lock.Engine.holdOf;
+
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -76,7 +77,7 @@ public final class World {
             return network.acquire(claim, patience, on, (attempt, error) -> {
                 if (error == null && attempt != null) {
                     confirmed.put(claim.owner(), now);
-                } else if (Engine.mayHaveTakenEffect(error)) {
+                } else if (EngineContext.mayHaveTakenEffect(error)) {
                     unknown.putIfAbsent(claim.owner(), time.nanoTime());
                 }
                 done.come(attempt, error);
@@ -165,7 +166,7 @@ public final class World {
         Known(SimulatedClient client, Lease lease, long largestToken) {
             this.client = client;
             this.lease = lease;
-            this.evictedAt = evictedClaims.getOrDefault(lease.hold.claim.owner(), 0L);
+            this.evictedAt = evictedClaims.getOrDefault(holdOf(lease).claim().owner(), 0L);
             rule(
                     "C5.1",
                     token() > largestToken,
@@ -183,21 +184,23 @@ public final class World {
         }
 
         long token() {
-            return wrong == WrongClient.TOKEN_OF_THE_CLAIM ? lease.hold.grant.token() : lease.token();
+            return wrong == WrongClient.TOKEN_OF_THE_CLAIM
+                    ? holdOf(lease).grant().token()
+                    : lease.token();
         }
 
         /** What isHeld() answers, without asking a process that stands still. */
         boolean isHeld(long now) {
-            Hold hold = lease.hold;
+            Hold hold = holdOf(lease);
             if (wrong == WrongClient.NO_DEADLINE) {
-                return hold.state == Hold.State.HELD;
+                return hold.state() == Hold.State.HELD;
             }
-            if (wrong == WrongClient.REVIVED && hold.state == Hold.State.LOST) {
+            if (wrong == WrongClient.REVIVED && hold.state() == Hold.State.LOST) {
                 Sent calls = sent.get(client.number);
-                long confirmed = calls.confirmed.getOrDefault(hold.claim.owner(), 0L);
+                long confirmed = calls.confirmed.getOrDefault(hold.claim().owner(), 0L);
                 return !told || now < confirmed + LEASE.toNanos() - MARGIN;
             }
-            return hold.state == Hold.State.HELD && now - hold.end < 0;
+            return hold.state() == Hold.State.HELD && now - hold.end() < 0;
         }
     }
 
@@ -221,7 +224,7 @@ public final class World {
                 largestToken(name),
                 // Before the call, which takes the next fate; and calls of before may still be under way.
                 !of.fates.isEmpty() || time.nanoTime() < faults.getOrDefault(of, 0L),
-                of.engine.waiters.acquireAsync(name, new Terms(LEASE, Nanos.FOREVER), asked)));
+                of.engine.acquireAsync(name, new Terms(LEASE, Nanos.FOREVER), asked)));
     }
 
     public void release(int client, String name) {
@@ -231,7 +234,7 @@ public final class World {
     private void release(Known known) {
         known.released = true;
         CompletableFuture<Boolean> unused =
-                known.client.engine.release(known.lease.hold, task -> time.schedule(Duration.ZERO, task));
+                known.client.engine.release(holdOf(known.lease), task -> time.schedule(Duration.ZERO, task));
     }
 
     private Optional<Known> held(int client, String name) {
@@ -265,7 +268,8 @@ public final class World {
         for (Known each : leases) {
             if (each.lease.name().equals(name)) {
                 each.evicted = true;
-                each.evictedAt = evictedClaims.getOrDefault(each.lease.hold.claim.owner(), 0L);
+                each.evictedAt =
+                        evictedClaims.getOrDefault(holdOf(each.lease).claim().owner(), 0L);
             }
         }
         waits.stream().filter(w -> w.name.equals(name)).forEach(w -> w.evicted = true);
@@ -300,7 +304,7 @@ public final class World {
                     .ifPresent(lease -> {
                         adoptions++;
                         Known known = new Known(heir, lease, largestToken);
-                        handedOut.add(lease.hold.claim.owner());
+                        handedOut.add(holdOf(lease).claim().owner());
                         known.evicted = holder.get().evicted;
                         known.disturbed = true;
                         leases.add(known);
@@ -335,7 +339,7 @@ public final class World {
         long now = time.nanoTime();
         long end = leases.stream()
                 .filter(l -> l.isHeld(now))
-                .mapToLong(l -> l.lease.hold.end - now)
+                .mapToLong(l -> holdOf(l.lease).end() - now)
                 .filter(left -> left > 0)
                 .min()
                 .orElse(0);
@@ -370,7 +374,7 @@ public final class World {
                 if (!wait.future.isCompletedExceptionally()) {
                     wait.future.join().ifPresent(lease -> {
                         Known known = new Known(wait.client, lease, wait.largestToken);
-                        handedOut.add(lease.hold.claim.owner());
+                        handedOut.add(holdOf(lease).claim().owner());
                         known.evicted = wait.evicted;
                         known.disturbed |= wait.disturbed;
                         known.over = !known.isHeld(now);
@@ -416,7 +420,7 @@ public final class World {
     }
 
     private void look(Known known, long now, Map<String, Known> holders) {
-        Hold hold = known.lease.hold;
+        Hold hold = holdOf(known.lease);
         boolean held = known.isHeld(now);
         Supplier<String> who = () -> known.lease + " of client " + known.client.number;
         if (held && !known.evicted) {
@@ -427,25 +431,25 @@ public final class World {
                     () -> "two holders: " + who.get() + (other == null ? "" : " and " + other.lease));
         }
         Sent calls = sent.get(known.client.number);
-        Long asked = calls.asked.get(hold.claim.owner());
-        Long confirmed = calls.confirmed.get(hold.claim.owner());
+        Long asked = calls.asked.get(hold.claim().owner());
+        Long confirmed = calls.confirmed.get(hold.claim().owner());
         if (asked != null && confirmed != null) {
             rule(
                     "C3.1",
-                    hold.end <= asked + LEASE.toNanos() - MARGIN,
+                    hold.end() <= asked + LEASE.toNanos() - MARGIN,
                     () -> "the deadline of " + who.get() + " is late");
             rule(
                     "C3.6",
-                    hold.end <= confirmed + LEASE.toNanos() - MARGIN,
+                    hold.end() <= confirmed + LEASE.toNanos() - MARGIN,
                     () -> "lengthened without an answer: " + who.get());
         }
-        rule("C3.2", !held || now < hold.end, () -> "held after the deadline: " + who.get());
+        rule("C3.2", !held || now < hold.end(), () -> "held after the deadline: " + who.get());
         rule(
                 "C3.2",
-                known.client.isStopped() || now < hold.end || hold.state != Hold.State.HELD,
+                known.client.isStopped() || now < hold.end() || hold.state() != Hold.State.HELD,
                 () -> "not noticed after the deadline: " + who.get());
         rule("C3.3", !known.over || !held, () -> "held again: " + who.get());
-        if (hold.state == Hold.State.LOST && !known.judged) {
+        if (hold.state() == Hold.State.LOST && !known.judged) {
             known.judged = true;
             rule("C3.4", known.disturbed || known.evicted, () -> "lost, though all was well: " + who.get());
             boolean early =
@@ -469,7 +473,7 @@ public final class World {
         clients.forEach(client -> client.fates.clear());
         advance(4_000 * MS);
         for (Known known : List.copyOf(leases)) {
-            if (known.isHeld(time.nanoTime()) && known.lease.hold.state == Hold.State.HELD) {
+            if (known.isHeld(time.nanoTime()) && holdOf(known.lease).state() == Hold.State.HELD) {
                 release(known);
             }
         }
@@ -478,7 +482,7 @@ public final class World {
         advance(6_000 * MS);
         for (Known known : leases) {
             String who = known.lease + " of client " + known.client.number;
-            boolean lost = known.lease.hold.state == Hold.State.LOST;
+            boolean lost = holdOf(known.lease).state() == Hold.State.LOST;
             rule(
                     "C3.2",
                     known.told == lost,
@@ -486,11 +490,14 @@ public final class World {
             // What the claim served before somebody else, who may have handed it over since, is not released itself.
             boolean last = leases.stream()
                     .noneMatch(l ->
-                            l.lease.hold.claim.equals(known.lease.hold.claim) && l.lease.token() > known.lease.token());
+                            holdOf(l.lease).claim().equals(holdOf(known.lease).claim())
+                                    && l.lease.token() > known.lease.token());
             if (last && (lost || known.released)) {
                 rule(
                         "C7.4",
-                        sent.get(known.client.number).released.containsKey(known.lease.hold.claim.owner()),
+                        sent.get(known.client.number)
+                                .released
+                                .containsKey(holdOf(known.lease).claim().owner()),
                         () -> "never released in the store: " + who);
             }
         }
@@ -522,10 +529,12 @@ public final class World {
 
     public Reached reached() {
         int losses = (int) leases.stream()
-                .filter(l -> l.lease.hold.state == Hold.State.LOST)
+                .filter(l -> holdOf(l.lease).state() == Hold.State.LOST)
                 .count();
-        int claims = (int)
-                leases.stream().map(l -> l.lease.hold.claim.owner()).distinct().count();
+        int claims = (int) leases.stream()
+                .map(l -> holdOf(l.lease).claim().owner())
+                .distinct()
+                .count();
         return new Reached(leases.size(), losses, adoptions, leases.size() - claims);
     }
 }

@@ -1,0 +1,220 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The bottom layer of the engine: its mutex, clock, alarms, store gateway and settings.
+ *
+ * <p>The mutex guards the mutable state of every layer. It is held briefly: store calls and user code go to {@link
+ * Gateway} and {@link Workers}, and their results re-enter the engine as callbacks.
+ */
+final class EngineContext {
+    private static final SecureRandom RANDOM = new SecureRandom();
+    private static final Base64.Encoder BASE64 = Base64.getUrlEncoder().withoutPadding();
+
+    private final String store;
+    private final Guarantees guarantees;
+    private final TimeSource time;
+    private final Gateway gateway;
+    private final Workers workers;
+    private final long callTimeout;
+    private final String label;
+
+    /** How many leases of this client one claim may serve. */
+    private final int turns;
+
+    private final Events events;
+    private final SplittableRandom jitter;
+
+    private final ReentrantLock mutex = new ReentrantLock();
+    private final Alarms alarms;
+    private boolean closed;
+
+    EngineContext(
+            String store,
+            Guarantees guarantees,
+            TimeSource time,
+            Gateway gateway,
+            Workers workers,
+            Duration callTimeout,
+            String label,
+            List<LockListener> listeners) {
+        this.store = store;
+        this.guarantees = guarantees;
+        this.time = time;
+        this.gateway = gateway;
+        this.workers = workers;
+        this.callTimeout = Nanos.of(callTimeout);
+        this.label = label;
+        this.turns = Hold.turnsPerClaim(guarantees);
+        this.events = new Events(store, listeners, workers.waiting());
+        // With a clock of a test's own, a run that can be repeated.
+        this.jitter = time instanceof SystemTime ? new SplittableRandom() : new SplittableRandom(label.hashCode());
+        this.alarms = new Alarms(time, this::ring);
+    }
+
+    String store() {
+        return store;
+    }
+
+    Guarantees guarantees() {
+        return guarantees;
+    }
+
+    TimeSource time() {
+        return time;
+    }
+
+    Gateway gateway() {
+        return gateway;
+    }
+
+    Workers workers() {
+        return workers;
+    }
+
+    Events events() {
+        return events;
+    }
+
+    Alarms alarms() {
+        return alarms;
+    }
+
+    int turns() {
+        return turns;
+    }
+
+    /** In nanoseconds, like all times in the engine. */
+    long callTimeout() {
+        return callTimeout;
+    }
+
+    long now() {
+        return time.nanoTime();
+    }
+
+    void lock() {
+        mutex.lock();
+    }
+
+    void unlock() {
+        mutex.unlock();
+    }
+
+    /** A random delay between half of {@code nanos} and all of it. Requires the mutex. */
+    long jitter(long nanos) {
+        return nanos / 2 + jitter.nextLong(nanos / 2 + 1);
+    }
+
+    /** Requires the mutex. */
+    boolean isClosed() {
+        return closed;
+    }
+
+    /** Requires the mutex. */
+    void markClosed() {
+        closed = true;
+    }
+
+    IllegalStateException closedException() {
+        return new IllegalStateException("this client of " + store + " is closed");
+    }
+
+    void requireOpen() {
+        mutex.lock();
+        try {
+            if (closed) {
+                throw closedException();
+            }
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    private void ring(long target) {
+        mutex.lock();
+        try {
+            if (!closed) {
+                alarms.ringDue(target);
+            }
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    String newOwner() {
+        byte[] bits = new byte[16];
+        RANDOM.nextBytes(bits);
+        return label + "~" + BASE64.encodeToString(bits);
+    }
+
+    /** What is senseless about a grant, or null. */
+    @Nullable
+    String checkGrant(Grant grant, Claim claim) {
+        if (!grant.claim().equals(claim)) {
+            return "it granted " + grant + " for " + claim;
+        }
+        if (!Nanos.reached(time.nanoTime(), grant.since())) {
+            return "its 'since' lies in the future";
+        }
+        if (grant.token() > largestToken()) {
+            return "its token " + grant.token() + " is larger than " + largestToken();
+        }
+        return null;
+    }
+
+    /** The largest token of the store of which all turns have one. */
+    long largestToken() {
+        return Long.MAX_VALUE / turns;
+    }
+
+    LockStoreException invalidResponse(String call, String name, String wrong) {
+        return new LockStoreException(
+                store,
+                call + " of '" + Claim.printable(name) + "': " + wrong,
+                "this is a fault of the backend; report it",
+                true,
+                null);
+    }
+
+    static boolean mayHaveTakenEffect(Throwable failure) {
+        return !(failure instanceof LockStoreException known) || known.mayHaveTakenEffect();
+    }
+
+    /** The time from now within which the store ends this claim by itself, if it is still to arrive there. */
+    long expiryBound(Claim claim) {
+        return Nanos.of(guarantees.freedWithin(claim.lease())) + callTimeout;
+    }
+
+    /** The result of a completed future; a failure is thrown unwrapped. */
+    static <T> T result(CompletableFuture<T> done) throws InterruptedException {
+        try {
+            return done.join();
+        } catch (CompletionException e) {
+            Throwable cause = e.getCause();
+            if (cause instanceof InterruptedException interrupted) {
+                throw interrupted;
+            }
+            if (cause instanceof RuntimeException failure) {
+                throw failure;
+            }
+            if (cause instanceof Error error) {
+                throw error;
+            }
+            throw e;
+        }
+    }
+}

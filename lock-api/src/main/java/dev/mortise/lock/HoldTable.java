@@ -1,0 +1,318 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
+import dev.mortise.lock.spi.Renewal;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The leases that this client holds: their deadlines, renewal and loss. Callers hold the engine's mutex, except for
+ * the methods behind {@link Lease}, which take it when they need it.
+ */
+final class HoldTable {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    private final Map<String, Hold> holds = new HashMap<>();
+    private final EngineContext context;
+    private final Undos undos;
+    private final Function<Hold, Lease> newLease;
+    private final Consumer<String> onFreed;
+
+    HoldTable(EngineContext context, Undos undos, Function<Hold, Lease> newLease, Consumer<String> onFreed) {
+        this.context = context;
+        this.undos = undos;
+        this.newLease = newLease;
+        this.onFreed = onFreed;
+    }
+
+    /** This client's live hold of the name, if there is one. */
+    @Nullable
+    Hold ownHold(String name) {
+        Hold hold = holds.get(name);
+        if (hold != null && hold.isExpired(context.now())) {
+            lose(hold, Loss.Reason.EXPIRED);
+            return null;
+        }
+        return hold;
+    }
+
+    /** Whether this client holds a later grant of the name, so that this one, answered late, must have ended. */
+    boolean outdated(Grant grant) {
+        Hold newer = ownHold(grant.name());
+        return newer != null && newer.grant().token() > grant.token();
+    }
+
+    Lease add(Hold hold, long took) {
+        String name = hold.claim().name();
+        Hold before = holds.get(name);
+        if (before != null) {
+            // The store gave the lock away again, so the earlier grant has ended, whether anybody has said so or not.
+            lose(before, Loss.Reason.REVOKED);
+        }
+        Lease lease = newLease.apply(hold);
+        hold.attach(lease);
+        holds.put(name, hold);
+        setAlarm(hold);
+        context.events()
+                .tell(LockEvent.Kind.ACQUIRED, hold.claim(), hold.token(), took, hold.end() - context.now(), null);
+        return lease;
+    }
+
+    private void setAlarm(Hold hold) {
+        hold.setAlarm(context.alarms(), () -> onAlarm(hold));
+    }
+
+    private void onAlarm(Hold hold) {
+        long now = context.now();
+        if (!hold.isActive()) {
+            return;
+        }
+        if (hold.isExpired(now)) {
+            lose(hold, Loss.Reason.EXPIRED);
+        } else if (!hold.isDue(now)) {
+            setAlarm(hold);
+        } else {
+            renewDue(now);
+        }
+    }
+
+    /** One call for all that is due by now or soon. */
+    private void renewDue(long now) {
+        List<Hold> batch = new ArrayList<>();
+        for (Hold hold : List.copyOf(holds.values())) {
+            if (!hold.isDueSoon(now)) {
+                continue;
+            }
+            if (hold.isLeaked()) {
+                leaked(hold);
+            } else if (hold.needsRenewal()) {
+                batch.add(hold);
+            } else {
+                hold.skipRenewal(now);
+                setAlarm(hold);
+            }
+        }
+        if (!batch.isEmpty()) {
+            renew(batch, context.workers().renewals());
+        }
+    }
+
+    void renew(List<Hold> batch, Executor on) {
+        List<Grant> grants = new ArrayList<>(batch.size());
+        for (Hold hold : batch) {
+            hold.renewalSent();
+            setAlarm(hold);
+            grants.add(hold.grant());
+        }
+        context.gateway().renew(List.copyOf(grants), on, (renewal, error) -> renewed(batch, renewal, error));
+    }
+
+    private void renewed(List<Hold> batch, @Nullable Renewal renewal, @Nullable Throwable error) {
+        context.lock();
+        try {
+            Map<Claim, Grant> live = new HashMap<>();
+            Set<Claim> ended = new HashSet<>();
+            Throwable failure = error;
+            if (renewal != null) {
+                renewal.live().forEach(grant -> live.put(grant.claim(), grant));
+                renewal.ended().forEach(grant -> ended.add(grant.claim()));
+            } else if (failure == null) {
+                failure = context.invalidResponse("renew", batch.get(0).claim().name(), "it answered null");
+            }
+            long now = context.now();
+            for (Hold hold : batch) {
+                CompletableFuture<Void> landed = hold.renewalReturned();
+                if (hold.isActive()) {
+                    applyRenewal(hold, live.get(hold.claim()), ended.contains(hold.claim()), failure, now);
+                }
+                if (landed != null) {
+                    landed.complete(null);
+                }
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Live, ended, or unknown: the third answer neither lengthens the lease nor ends it. */
+    private void applyRenewal(Hold hold, @Nullable Grant live, boolean ended, @Nullable Throwable failure, long now) {
+        if (hold.isExpired(now)) {
+            lose(hold, Loss.Reason.EXPIRED); // whatever the answer says: a lost lease does not come back
+            return;
+        }
+        if (ended) {
+            lose(hold, Loss.Reason.REVOKED);
+            return;
+        }
+        if (live != null && live.token() == hold.grant().token() && Nanos.reached(now, live.since())) {
+            hold.renewed(live, now);
+            setAlarm(hold);
+            context.events().tell(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), 0, hold.end() - now, null);
+            return;
+        }
+        Throwable why = failure;
+        if (live != null) {
+            why = context.invalidResponse(
+                    "renew",
+                    hold.claim().name(),
+                    "it answered " + live + " for token " + hold.grant().token());
+        }
+        hold.renewalFailed(now, context::jitter);
+        setAlarm(hold);
+        context.events().tell(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
+    }
+
+    /** Takes the hold out of everything; what the store still has of it is the caller's to undo. */
+    void end(Hold hold, Hold.State state) {
+        holds.remove(hold.claim().name(), hold);
+        hold.finish(state, context.alarms());
+    }
+
+    /** Ends a hold that nobody took. */
+    void giveUp(Hold hold) {
+        end(hold, Hold.State.RELEASED);
+        undos.add(hold.claim(), hold.token(), false);
+        onFreed.accept(hold.claim().name());
+    }
+
+    private void lose(Hold hold, Loss.Reason reason) {
+        Loss loss = new Loss(hold.claim().name(), hold.token(), reason, context.store());
+
+        end(hold, Hold.State.LOST);
+        long now = context.now();
+        context.events().tell(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+        hold.lossSignal().fire(loss, context.workers().waiting());
+        // Also after REVOKED: where a claim lives in a connection, something of it may be left there.
+        undos.add(hold.claim(), hold.token(), false);
+        onFreed.accept(hold.claim().name());
+    }
+
+    private void leaked(Hold hold) {
+        LOG.log(
+                Level.WARNING,
+                "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token()
+                        + " was dropped without being released; it is released now. Use try-with-resources",
+                hold.caller().stack());
+        long now = context.now();
+        context.events()
+                .tell(
+                        LockEvent.Kind.LEAKED,
+                        hold.claim(),
+                        hold.token(),
+                        now - hold.acquiredAt(),
+                        hold.end() - now,
+                        null);
+        giveUp(hold);
+    }
+
+    boolean isHeld(Hold hold) {
+        if (!hold.isActive()) {
+            return false;
+        }
+        if (!hold.isExpired(context.now())) {
+            return true;
+        }
+        // Decided under the mutex, so that a renewal just confirmed cannot make false true again.
+        context.lock();
+        try {
+            if (hold.isActive() && hold.isExpired(context.now())) {
+                lose(hold, Loss.Reason.EXPIRED);
+            }
+            return hold.isActive();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void requireHeld(Hold hold) {
+        if (isHeld(hold)) {
+            return;
+        }
+        Optional<Loss> loss = loss(hold);
+        if (loss.isPresent()) {
+            throw new LeaseLostException(loss.get());
+        }
+        throw new IllegalStateException(
+                "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token() + " was "
+                        + (hold.state() == Hold.State.DETACHED ? "detached" : "released"));
+    }
+
+    Duration remaining(Hold hold) {
+        long left = hold.end() - context.now();
+        return left > 0 && isHeld(hold) ? Duration.ofNanos(left) : Duration.ZERO;
+    }
+
+    Optional<Loss> loss(Hold hold) {
+        context.lock();
+        try {
+            return hold.lossSignal().loss();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void onLoss(Hold hold, Lease lease, Consumer<? super Loss> callback) {
+        context.lock();
+        try {
+            if (isHeld(hold) || loss(hold).isPresent()) {
+                hold.lossSignal().subscribe(lease, callback, context.workers().waiting());
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    CompletableFuture<Loss> lost(Hold hold, Lease lease) {
+        context.lock();
+        try {
+            return isHeld(hold) || loss(hold).isPresent() ? hold.lossSignal().future(lease) : new CompletableFuture<>();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** What the store says of a holder, with the token that its lease has; of another client's, that of the first turn. */
+    Holder shown(String name, Holder holder) {
+        context.lock();
+        try {
+            Hold own = holds.get(name);
+            long token = own != null && own.claim().owner().equals(holder.owner())
+                    ? own.token()
+                    : Math.min(holder.token(), context.largestToken()) * context.turns();
+            return Holder.of(holder.owner(), token, holder.rest());
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Ends all holds and starts to release their claims. */
+    void close() {
+        for (Hold hold : List.copyOf(holds.values())) {
+            long now = context.now();
+            end(hold, Hold.State.RELEASED);
+            context.events()
+                    .tell(LockEvent.Kind.RELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+            undos.add(hold.claim(), hold.token(), false);
+        }
+    }
+
+    int size() {
+        return holds.size();
+    }
+}

@@ -1,0 +1,76 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The loss of one lease, and the callbacks and the future that wait for it. Guarded by the engine's mutex. */
+final class LossSignal {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    private final List<Consumer<? super Loss>> callbacks = new ArrayList<>(0);
+    private @Nullable CompletableFuture<Loss> future;
+    private @Nullable Loss loss;
+
+    /** A lease with a subscriber is in use, and must not be collected and reported as leaked. */
+    @SuppressWarnings("UnusedVariable") // Only the reference matters.
+    private @Nullable Lease retained;
+
+    Optional<Loss> loss() {
+        return Optional.ofNullable(loss);
+    }
+
+    void subscribe(Lease lease, Consumer<? super Loss> callback, Executor on) {
+        if (loss != null) {
+            deliver(callback, loss, on);
+        } else {
+            callbacks.add(callback);
+            retained = lease;
+        }
+    }
+
+    CompletableFuture<Loss> future(Lease lease) {
+        if (loss != null) {
+            return CompletableFuture.completedFuture(loss);
+        }
+        retained = lease;
+        if (future == null) {
+            future = new CompletableFuture<>();
+        }
+        return future;
+    }
+
+    /** Records the loss, and notifies each subscriber in a task of its own. */
+    void fire(Loss loss, Executor on) {
+        this.loss = loss;
+        CompletableFuture<Loss> waiting = future;
+        if (waiting != null) {
+            on.execute(() -> waiting.complete(loss));
+        }
+        callbacks.forEach(callback -> deliver(callback, loss, on));
+        dropSubscribers();
+    }
+
+    void dropSubscribers() {
+        callbacks.clear();
+        future = null;
+        retained = null;
+    }
+
+    private static void deliver(Consumer<? super Loss> callback, Loss loss, Executor on) {
+        on.execute(() -> {
+            try {
+                callback.accept(loss);
+            } catch (Throwable e) {
+                LOG.log(Level.WARNING, "a callback for the loss of '" + Claim.printable(loss.name()) + "' threw", e);
+            }
+        });
+    }
+}
