@@ -110,6 +110,17 @@
       </exclusions>
     </dependency>
     <dependency>
+      <groupId>dev.mortise</groupId>
+      <artifactId>lock-tck</artifactId>
+      <type>test-jar</type>
+      <exclusions>
+        <exclusion>
+          <groupId>org.junit.jupiter</groupId>
+          <artifactId>junit-jupiter</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>

@@ -1,25 +1,20 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * An etcd server of the tests' own: on free ports of the loopback, with its data in a temporary folder. Alone it is a whole
@@ -37,11 +32,11 @@ public final class EtcdServer implements AutoCloseable {
     /** In what a member tells of itself: its number, and that of whom it takes for the leader, if for anybody. */
     private static final Pattern LEADER = Pattern.compile("\"member_id\":\"(\\d+)\".*\"leader\":\"(\\d+)\"");
 
-    private final Path folder;
+    private final ServerProcess process = new ServerProcess();
+    private final Path folder = process.folder();
     private final String name;
     private final List<String> settings;
     private final Map<String, String> environment;
-    private final Thread atExit = new Thread(this::kill);
 
     /** For a member of a cluster: set by that. */
     private String peers = "";
@@ -52,7 +47,6 @@ public final class EtcdServer implements AutoCloseable {
     private int port;
     private int metricsPort;
     private boolean secure;
-    private Process process;
 
     /**
      * Starts one, alone.
@@ -71,12 +65,6 @@ public final class EtcdServer implements AutoCloseable {
         this.settings = List.copyOf(settings);
         this.environment = Map.copyOf(environment);
         secure = settings.contains("--cert-file");
-        try {
-            folder = Files.createTempDirectory("met");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        Runtime.getRuntime().addShutdownHook(atExit);
     }
 
     /** Before it starts: all members as {@code a=http://…,b=http://…}, and where the others reach this one. */
@@ -94,82 +82,41 @@ public final class EtcdServer implements AutoCloseable {
 
     /** The same, and does not wait: a member answers when most of the others are there. */
     void launch() {
-        for (int i = 0; i < 10; i++) {
-            if (port == 0) {
-                port = Ports.free();
-                metricsPort = Ports.free();
-            }
-            boolean alone = peers.isEmpty();
-            if (alone) {
-                peerPort = Ports.free();
-            }
-            String client = (secure ? "https" : "http") + "://127.0.0.1:" + port;
-            List<String> command = new ArrayList<>(List.of("etcd", "--name", name));
-            Collections.addAll(command, "--data-dir", folder.resolve("data").toString());
-            Collections.addAll(command, "--listen-client-urls", client, "--advertise-client-urls", client);
-            Collections.addAll(command, "--listen-metrics-urls", "http://127.0.0.1:" + metricsPort);
-            String own = "http://127.0.0.1:" + peerPort;
-            String advertised = alone ? own : "http://127.0.0.1:" + advertisedPeerPort;
-            Collections.addAll(command, "--listen-peer-urls", own, "--initial-advertise-peer-urls", advertised);
-            Collections.addAll(command, "--initial-cluster", alone ? name + "=" + own : peers);
-            if (!settings.contains("--election-timeout")) {
-                command.addAll(QUICK);
-            }
-            command.addAll(settings);
-            ProcessBuilder builder = new ProcessBuilder(command)
-                    .directory(folder.toFile())
-                    .redirectErrorStream(true)
-                    .redirectOutput(ProcessBuilder.Redirect.appendTo(
-                            folder.resolve("log").toFile()));
-            builder.environment().keySet().removeIf(key -> key.startsWith("ETCD"));
-            builder.environment().putAll(environment);
-            try {
-                process = builder.start();
-            } catch (IOException e) {
-                throw new AssertionError(
-                        "the etcd server is not installed. Run ./verify, or this line:"
-                                + " sudo apt-get install -y --no-install-recommends etcd-server etcd-client",
-                        e);
-            }
-            if (listens()) {
-                return;
-            }
-            // A port was taken meanwhile.
-            if (i > 5) {
-                port = 0;
-            }
-        }
-        throw new AssertionError("does not start: " + log());
+        process.start(this::command, () -> metrics().contains("etcd_server_is_leader"));
     }
 
-    /** Whether it serves its metrics; false if it has ended. */
-    private boolean listens() {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (process.isAlive()) {
-            try {
-                // A stranger on this port has another process id.
-                if (process.isAlive() && metrics().contains("etcd_server_is_leader")) {
-                    return process.isAlive();
-                }
-            } catch (UncheckedIOException e) {
-                // Not yet.
-            }
-            if (System.nanoTime() > end) {
-                throw new AssertionError("not ready after a minute: " + log());
-            }
-            pause(5);
+    private ProcessBuilder command(int attempt) throws IOException {
+        if (port == 0 || attempt > 6) {
+            port = Ports.free();
+            metricsPort = Ports.free();
         }
-        return false;
+        boolean alone = peers.isEmpty();
+        if (alone) {
+            peerPort = Ports.free();
+        }
+        String client = (secure ? "https" : "http") + "://127.0.0.1:" + port;
+        List<String> command = new ArrayList<>(List.of("etcd", "--name", name));
+        Collections.addAll(command, "--data-dir", folder.resolve("data").toString());
+        Collections.addAll(command, "--listen-client-urls", client, "--advertise-client-urls", client);
+        Collections.addAll(command, "--listen-metrics-urls", "http://127.0.0.1:" + metricsPort);
+        String own = "http://127.0.0.1:" + peerPort;
+        String advertised = alone ? own : "http://127.0.0.1:" + advertisedPeerPort;
+        Collections.addAll(command, "--listen-peer-urls", own, "--initial-advertise-peer-urls", advertised);
+        Collections.addAll(command, "--initial-cluster", alone ? name + "=" + own : peers);
+        if (!settings.contains("--election-timeout")) {
+            command.addAll(QUICK);
+        }
+        command.addAll(settings);
+        ProcessBuilder builder = new ProcessBuilder(command);
+        builder.environment().keySet().removeIf(key -> key.startsWith("ETCD"));
+        builder.environment().putAll(environment);
+        return builder;
     }
 
     /** Waits until it and a majority agree on a leader. */
     void awaitHealth() {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (!isHealthy()) {
-            if (!process.isAlive() || System.nanoTime() > end) {
-                throw new AssertionError("is not well: " + log());
-            }
-            pause(5);
+        if (!process.await(this::isHealthy)) {
+            throw new AssertionError("etcd has exited: " + log());
         }
     }
 
@@ -179,14 +126,6 @@ public final class EtcdServer implements AutoCloseable {
             return get("/health").contains("true");
         } catch (UncheckedIOException e) {
             return false;
-        }
-    }
-
-    private static void pause(long millis) {
-        try {
-            TimeUnit.MILLISECONDS.sleep(millis);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
         }
     }
 
@@ -200,7 +139,7 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     public boolean isAlive() {
-        return process != null && process.isAlive();
+        return process.isAlive();
     }
 
     /** Where its data and its log are. */
@@ -210,11 +149,7 @@ public final class EtcdServer implements AutoCloseable {
 
     /** What it wrote to its log. */
     public String log() {
-        try {
-            return Files.readString(folder.resolve("log"));
-        } catch (IOException e) {
-            return e.toString();
-        }
+        return process.log();
     }
 
     /** Whether it takes itself for the leader. One that is cut off does so for a while. */
@@ -359,30 +294,17 @@ public final class EtcdServer implements AutoCloseable {
 
     /** Stops it at once, as a machine that hangs; its connections stay. */
     public void freeze() {
-        signal("STOP");
+        process.signal("STOP");
     }
 
     /** Lets it go on. */
     public void resume() {
-        signal("CONT");
-    }
-
-    private void signal(String signal) {
-        Faults.signal(signal, process.pid());
+        process.signal("CONT");
     }
 
     /** By SIGKILL: memory is lost, files stay. */
     public void kill() {
-        Process running = process;
-        if (running == null) {
-            return;
-        }
-        running.destroyForcibly();
-        try {
-            running.waitFor();
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.kill();
     }
 
     /** What it has in it now, as one file for {@link #restore}. */
@@ -394,7 +316,7 @@ public final class EtcdServer implements AutoCloseable {
 
     /** While it does not run: all of its data is gone. */
     void loseData() {
-        delete(folder.resolve("data"));
+        ServerProcess.delete(folder.resolve("data"));
     }
 
     /** While it does not run: its data is what was in that snapshot, of this server or of another member. */
@@ -409,24 +331,8 @@ public final class EtcdServer implements AutoCloseable {
         ctl(words.toArray(new String[0]));
     }
 
-    private static void delete(Path folder) {
-        try (Stream<Path> files = Files.walk(folder)) {
-            for (Path each : files.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
-                Files.delete(each);
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
     @Override
     public void close() {
-        kill();
-        delete(folder);
-        try {
-            Runtime.getRuntime().removeShutdownHook(atExit);
-        } catch (IllegalStateException e) {
-            // This JVM ends.
-        }
+        process.close();
     }
 }

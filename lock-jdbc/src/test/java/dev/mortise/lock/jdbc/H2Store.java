@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -48,24 +49,13 @@ final class H2Store extends TestStore {
                     .start();
             Runtime.getRuntime().addShutdownHook(new Thread(() -> {
                 server.stop();
-                delete(folder);
+                ServerProcess.delete(folder);
             }));
             return server;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         } catch (SQLException e) {
             throw new AssertionError(e);
-        }
-    }
-
-    static void delete(Path folder) {
-        try (var files = Files.list(folder)) {
-            for (Path each : files.toList()) {
-                Files.deleteIfExists(each);
-            }
-            Files.delete(folder);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
         }
     }
 

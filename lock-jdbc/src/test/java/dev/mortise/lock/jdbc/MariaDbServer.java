@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -15,7 +15,6 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 
 /**
  * A MariaDB server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket in
@@ -35,13 +34,13 @@ public final class MariaDbServer implements DatabaseServer {
 
     private static MariaDbServer shared;
 
-    private final Path folder;
+    private final ServerProcess process = new ServerProcess();
+    private final Path folder = process.folder();
     private final Path data;
     private final boolean root = System.getProperty("user.name").equals("root");
     private final List<String> settings;
     private final Map<String, String> environment;
     private int port;
-    private Process process;
 
     /** With these options of mariadbd over those of the others. */
     public MariaDbServer(String... settings) {
@@ -53,7 +52,7 @@ public final class MariaDbServer implements DatabaseServer {
         this.environment = environment;
         this.settings = List.of(settings);
         try {
-            folder = folder("mmy");
+            forMysqlUser(folder);
             data = folder.resolve("data");
             Template.copy(Path.of(program("mariadbd")), this::install, data);
             // Run by the server at each start, before it answers.
@@ -73,15 +72,12 @@ public final class MariaDbServer implements DatabaseServer {
     /** The one that most tests share; ends with this JVM. */
     static synchronized MariaDbServer shared() {
         if (shared == null) {
-            MariaDbServer server = new MariaDbServer();
-            Runtime.getRuntime().addShutdownHook(new Thread(server::close));
-            shared = server;
+            shared = new MariaDbServer();
         }
         return shared;
     }
 
-    private Path folder(String prefix) throws IOException {
-        Path made = Files.createTempDirectory(prefix);
+    private Path forMysqlUser(Path made) throws IOException {
         Files.setPosixFilePermissions(made, PosixFilePermissions.fromString("rwxr-xr-x"));
         if (root) {
             Template.run("chown", "mysql", made.toString());
@@ -90,7 +86,7 @@ public final class MariaDbServer implements DatabaseServer {
     }
 
     private Path install() throws IOException {
-        Path made = folder("mmyt");
+        Path made = forMysqlUser(Files.createTempDirectory("mmyt"));
         List<String> command = new ArrayList<>(List.of(
                 program("mariadb-install-db"),
                 "--no-defaults",
@@ -121,69 +117,39 @@ public final class MariaDbServer implements DatabaseServer {
     /** Starts, on the port that it had, and returns when it answers and is this very server. */
     @Override
     public void start() {
-        try {
-            for (int i = 0; i < 10; i++) {
-                if (port == 0) {
-                    port = Ports.free();
-                }
-                List<String> command = new ArrayList<>(List.of(
-                        program("mariadbd"),
-                        "--no-defaults",
-                        "--datadir=" + data,
-                        "--port=" + port,
-                        "--socket=" + folder.resolve("s"),
-                        "--pid-file=" + folder.resolve("pid"),
-                        // One that starts deletes the temporary tables of all that share it.
-                        "--tmpdir=" + folder,
-                        "--init-file=" + folder.resolve("init.sql")));
-                if (root) {
-                    command.add("--user=mysql");
-                }
-                command.addAll(SETTINGS);
-                command.addAll(settings);
-                ProcessBuilder builder = new ProcessBuilder(command)
-                        .redirectErrorStream(true)
-                        .redirectOutput(ProcessBuilder.Redirect.appendTo(
-                                folder.resolve("log").toFile()));
-                builder.environment().putAll(environment);
-                process = builder.start();
-                if (answers()) {
-                    return;
-                }
-                // The port was taken meanwhile.
-                process.waitFor();
-                if (i > 2) {
-                    port = 0;
-                }
-            }
-            throw new AssertionError("does not start: " + Files.readString(folder.resolve("log")));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.start(this::command, this::answers);
     }
 
-    private boolean answers() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (process.isAlive()) {
-            try (Connection connection = connect()) {
-                // Written before it listens; with its own number, so that nobody else's server is taken for it.
-                String pid = Files.readString(folder.resolve("pid")).trim();
-                String answering = text(connection, "SELECT @@pid_file");
-                if (!pid.equals(String.valueOf(process.pid()))
-                        || !folder.resolve("pid").toString().equals(answering)) {
-                    throw new AssertionError("port " + port + " leads to another server");
-                }
-                return true;
-            } catch (SQLException e) {
-                if (System.nanoTime() > end) {
-                    throw new AssertionError("not ready after a minute: " + Files.readString(folder.resolve("log")), e);
-                }
-                TimeUnit.MILLISECONDS.sleep(10);
-            }
+    private ProcessBuilder command(int attempt) throws IOException {
+        if (port == 0 || attempt > 3) {
+            port = Ports.free();
         }
-        return false;
+        List<String> command = new ArrayList<>(List.of(
+                program("mariadbd"),
+                "--no-defaults",
+                "--datadir=" + data,
+                "--port=" + port,
+                "--socket=" + folder.resolve("s"),
+                "--pid-file=" + folder.resolve("pid"),
+                // One that starts deletes the temporary tables of all that share it.
+                "--tmpdir=" + folder,
+                "--init-file=" + folder.resolve("init.sql")));
+        if (root) {
+            command.add("--user=mysql");
+        }
+        command.addAll(SETTINGS);
+        command.addAll(settings);
+        ProcessBuilder builder = new ProcessBuilder(command);
+        builder.environment().putAll(environment);
+        return builder;
+    }
+
+    private boolean answers() throws IOException, SQLException {
+        try (Connection connection = connect()) {
+            Path pid = folder.resolve("pid");
+            return Files.readString(pid).trim().equals(String.valueOf(process.pid()))
+                    && pid.toString().equals(text(connection, "SELECT @@pid_file"));
+        }
     }
 
     @Override
@@ -257,39 +223,22 @@ public final class MariaDbServer implements DatabaseServer {
     /** STOP or CONT. */
     @Override
     public void signal(String name) {
-        Faults.signal(name, process.pid());
+        process.signal(name);
     }
 
     /** At once, as a crash would; the disk keeps what was flushed, and more. */
     @Override
     public void kill() {
-        process.destroyForcibly();
-        try {
-            process.waitFor();
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.kill();
     }
 
     /** Ends it in order; it can be started again. */
     void stop() {
-        try {
-            if (process.isAlive()) {
-                signal("CONT");
-                signal("TERM");
-                if (!process.waitFor(20, TimeUnit.SECONDS)) {
-                    kill();
-                }
-            }
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.stop("TERM");
     }
 
     @Override
     public void close() {
-        // Nobody needs what it would write in order.
-        kill();
-        Template.delete(folder);
+        process.close();
     }
 }

@@ -1,32 +1,26 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 
 /** A PgBouncer of a test's own in front of a server, on a free port of the loopback. Everybody is {@code test} there. */
 final class PgBouncer implements AutoCloseable {
-    private final Path folder;
+
+    private final ServerProcess process = new ServerProcess();
+    private final Path folder = process.folder();
     private final boolean root = System.getProperty("user.name").equals("root");
     private final int port;
-    private final Process process;
 
     /** With these lines in its section [pgbouncer], pool_mode among them. */
     PgBouncer(PostgresServer server, String... settings) {
         try {
-            folder = Files.createTempDirectory("mpb");
-            Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
             port = Ports.free();
             List<String> lines = new ArrayList<>();
             lines.add("[databases]");
@@ -44,16 +38,9 @@ final class PgBouncer implements AutoCloseable {
                 Collections.addAll(command, "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups");
             }
             Collections.addAll(command, program(), ini.toString());
-            process = new ProcessBuilder(command)
-                    .directory(folder.toFile())
-                    .redirectErrorStream(true)
-                    .redirectOutput(folder.resolve("log").toFile())
-                    .start();
-            awaitListening();
+            process.start(attempt -> new ProcessBuilder(command), ServerProcess.listensOn(port));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
         }
     }
 
@@ -67,41 +54,12 @@ final class PgBouncer implements AutoCloseable {
                 + " sudo apt-get install -y --no-install-recommends pgbouncer");
     }
 
-    private void awaitListening() throws IOException, InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);
-        while (true) {
-            try {
-                new Socket(InetAddress.getLoopbackAddress(), port).close();
-                return;
-            } catch (IOException e) {
-                if (!process.isAlive() || System.nanoTime() - end > 0) {
-                    throw new AssertionError("does not start: " + Files.readString(folder.resolve("log")), e);
-                }
-                TimeUnit.MILLISECONDS.sleep(10);
-            }
-        }
-    }
-
     int port() {
         return port;
     }
 
     @Override
     public void close() {
-        process.destroy();
-        try {
-            if (!process.waitFor(10, TimeUnit.SECONDS)) {
-                process.destroyForcibly().waitFor();
-            }
-            try (Stream<Path> files = Files.walk(folder)) {
-                for (Path each : files.sorted(Comparator.reverseOrder()).toList()) {
-                    Files.delete(each);
-                }
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.close();
     }
 }

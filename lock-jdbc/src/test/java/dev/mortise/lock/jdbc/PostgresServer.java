@@ -1,11 +1,10 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.sql.Connection;
@@ -16,11 +15,8 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -51,11 +47,12 @@ public final class PostgresServer implements DatabaseServer {
     private static PostgresServer shared;
 
     private final Path bin;
-    private final Path folder;
+
+    private final ServerProcess process = new ServerProcess("INT");
+    private final Path folder = process.folder();
     private final Path data;
     private final boolean root = System.getProperty("user.name").equals("root");
     private int port;
-    private Process process;
 
     /** With these settings over those of the others. */
     private final List<String> settings;
@@ -86,8 +83,6 @@ public final class PostgresServer implements DatabaseServer {
         this.settings = List.of(settings);
         bin = binaries();
         try {
-            folder = Files.createTempDirectory("mpg");
-            Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
             data = folder.resolve("data");
             if (root) {
                 run("chown", "postgres", folder.toString());
@@ -122,9 +117,7 @@ public final class PostgresServer implements DatabaseServer {
     /** The one that most tests share; ends with this JVM. */
     static synchronized PostgresServer shared() {
         if (shared == null) {
-            PostgresServer server = new PostgresServer();
-            Runtime.getRuntime().addShutdownHook(new Thread(server::close));
-            shared = server;
+            shared = new PostgresServer();
         }
         return shared;
     }
@@ -183,71 +176,30 @@ public final class PostgresServer implements DatabaseServer {
     /** Starts, on the port that it had, and returns when it answers and is this very server. */
     @Override
     public void start() {
-        try {
-            for (int i = 0; i < 10; i++) {
-                if (port == 0) {
-                    port = Ports.free();
-                }
-                List<String> command = asPostgres("postgres", "-D", data.toString(), "-p", String.valueOf(port));
-                SETTINGS.forEach(setting -> Collections.addAll(command, "-c", setting));
-                settings.forEach(setting -> Collections.addAll(command, "-c", setting));
-                Collections.addAll(command, "-c", "unix_socket_directories=" + folder);
-                ProcessBuilder builder = new ProcessBuilder(command)
-                        .directory(folder.toFile())
-                        .redirectErrorStream(true)
-                        .redirectOutput(ProcessBuilder.Redirect.appendTo(
-                                folder.resolve("log").toFile()));
-                // Else each connection's process looks for its functions anew, a quarter of what it costs.
-                builder.environment().put("LD_BIND_NOW", "1");
-                builder.environment().putAll(environment);
-                process = builder.start();
-                if (answers()) {
-                    return;
-                }
-                // The port was taken meanwhile, or processes of a killed server were still there.
-                process.waitFor();
-                if (i > 5) {
-                    port = 0;
-                }
-            }
-            throw new AssertionError("does not start: " + Files.readString(folder.resolve("log")));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.start(this::command, this::answers);
     }
 
-    private boolean answers() throws IOException, InterruptedException {
-        Path pid = data.resolve("postmaster.pid");
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (process.isAlive()) {
-            if (Files.exists(pid)) {
-                List<String> lines = lines(pid);
-                if (lines.size() >= 8
-                        && lines.get(0).equals(String.valueOf(process.pid()))
-                        && lines.get(7).startsWith("ready")) {
-                    if (!data.toString().equals(text("SHOW data_directory"))) {
-                        throw new AssertionError("port " + port + " leads to another server");
-                    }
-                    return true;
-                }
-            }
-            if (System.nanoTime() > end) {
-                throw new AssertionError("not ready after a minute: " + Files.readString(folder.resolve("log")));
-            }
-            TimeUnit.MILLISECONDS.sleep(10);
+    private ProcessBuilder command(int attempt) throws IOException {
+        if (port == 0 || attempt > 6) {
+            port = Ports.free();
         }
-        return false;
+        List<String> command = asPostgres("postgres", "-D", data.toString(), "-p", String.valueOf(port));
+        SETTINGS.forEach(setting -> Collections.addAll(command, "-c", setting));
+        settings.forEach(setting -> Collections.addAll(command, "-c", setting));
+        Collections.addAll(command, "-c", "unix_socket_directories=" + folder);
+        ProcessBuilder builder = new ProcessBuilder(command);
+        // Lazy binding would repeat in each backend process, a quarter of the cost of a connection.
+        builder.environment().put("LD_BIND_NOW", "1");
+        builder.environment().putAll(environment);
+        return builder;
     }
 
-    /** Empty when a starting server has just taken away what a killed one left. */
-    private static List<String> lines(Path file) throws IOException {
-        try {
-            return Files.readAllLines(file);
-        } catch (NoSuchFileException e) {
-            return List.of();
-        }
+    private boolean answers() throws IOException {
+        List<String> lines = Files.readAllLines(data.resolve("postmaster.pid"));
+        return lines.size() >= 8
+                && lines.get(0).equals(String.valueOf(process.pid()))
+                && lines.get(7).startsWith("ready")
+                && data.toString().equals(text("SHOW data_directory"));
     }
 
     @Override
@@ -311,7 +263,7 @@ public final class PostgresServer implements DatabaseServer {
 
     /** Of all its processes. */
     public List<Long> pids() {
-        return processes().stream().map(ProcessHandle::pid).collect(Collectors.toList());
+        return process.processes().stream().map(ProcessHandle::pid).collect(Collectors.toList());
     }
 
     Path data() {
@@ -320,11 +272,7 @@ public final class PostgresServer implements DatabaseServer {
 
     /** All that it has written to its log. */
     String log() {
-        try {
-            return Files.readString(folder.resolve("log"));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+        return process.log();
     }
 
     /** Writes a file into its data folder, as its own. */
@@ -347,7 +295,7 @@ public final class PostgresServer implements DatabaseServer {
 
     /** Kills one of its processes; the server then ends all sessions, and recovers by itself. */
     void killBackend(int pid) {
-        ProcessHandle backend = process.descendants()
+        ProcessHandle backend = process.processes().stream()
                 .filter(each -> each.pid() == pid)
                 .findFirst()
                 .orElseThrow(() -> new AssertionError(pid + " is no process of this server"));
@@ -356,79 +304,23 @@ public final class PostgresServer implements DatabaseServer {
 
     /** Ends it in good order, without waiting for those who are connected. */
     void stop() {
-        run("kill", "-s", "INT", String.valueOf(process.pid()));
-        try {
-            if (!process.waitFor(60, TimeUnit.SECONDS)) {
-                throw new AssertionError("does not stop: " + log());
-            }
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    private List<ProcessHandle> processes() {
-        List<ProcessHandle> all = new ArrayList<>();
-        all.add(process.toHandle());
-        process.toHandle().descendants().forEach(all::add);
-        return all;
+        process.stop("INT");
     }
 
     /** STOP or CONT to all processes of the server, the one that makes new ones first. */
     @Override
     public void signal(String name) {
-        Set<Long> told = new HashSet<>();
-        // Again, for those that it made before it was stopped itself.
-        for (boolean more = true; more; ) {
-            more = false;
-            for (ProcessHandle each : processes()) {
-                if (told.add(each.pid())) {
-                    more = true;
-                    Faults.signal(name, each.pid());
-                }
-            }
-        }
+        process.signal(name);
     }
 
     /** All processes at once, as a crash of the machine would; the disk keeps what was flushed, and more. */
     @Override
     public void kill() {
-        List<ProcessHandle> all = processes();
-        all.forEach(ProcessHandle::destroyForcibly);
-        try {
-            process.waitFor();
-            for (ProcessHandle each : all) {
-                while (each.isAlive() && !isZombie(each.pid())) {
-                    TimeUnit.MILLISECONDS.sleep(2);
-                }
-            }
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    /** Dead, and not yet fetched by init, whose child it has become. */
-    private static boolean isZombie(long pid) {
-        try {
-            return Files.readString(Path.of("/proc/" + pid + "/stat")).contains(") Z ");
-        } catch (IOException e) {
-            return false;
-        }
+        process.kill();
     }
 
     @Override
     public void close() {
-        try {
-            if (process.isAlive()) {
-                signal("CONT");
-                // Fast: sessions are ended.
-                run("kill", "-s", "INT", String.valueOf(process.pid()));
-                if (!process.waitFor(20, TimeUnit.SECONDS)) {
-                    kill();
-                }
-            }
-            Template.delete(folder);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.close();
     }
 }

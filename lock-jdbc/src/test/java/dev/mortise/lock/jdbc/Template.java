@@ -1,17 +1,15 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * A server's data folder as it is before its first start. To make one takes seconds, so it is done once in a build, and all
@@ -54,21 +52,21 @@ final class Template {
                 }
                 Path made = maker.make();
                 if (!Files.isDirectory(target)) {
-                    Runtime.getRuntime().addShutdownHook(new Thread(() -> delete(made)));
+                    Runtime.getRuntime().addShutdownHook(new Thread(() -> ServerProcess.delete(made)));
                     return made.resolve("data");
                 }
                 // A JVM beside this one may do the same: there is a whole one or none, and the first one stays.
                 Path mine = target.resolve(
                         "template-" + name + "-" + ProcessHandle.current().pid());
                 run("cp", "-a", made.resolve("data").toString(), mine.toString());
-                delete(made);
+                ServerProcess.delete(made);
                 try {
                     Files.move(mine, template);
                 } catch (FileSystemException e) {
                     if (!Files.isDirectory(template)) {
                         throw e;
                     }
-                    delete(mine);
+                    ServerProcess.delete(mine);
                 }
                 return template;
             } catch (IOException e) {
@@ -88,16 +86,6 @@ final class Template {
             throw new UncheckedIOException(e);
         } catch (InterruptedException e) {
             throw new AssertionError(e);
-        }
-    }
-
-    static void delete(Path folder) {
-        try (Stream<Path> files = Files.walk(folder)) {
-            for (Path each : files.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
-                Files.delete(each);
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
         }
     }
 }

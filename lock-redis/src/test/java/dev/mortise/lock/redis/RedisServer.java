@@ -1,7 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.IOException;
@@ -19,7 +19,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -32,16 +31,15 @@ public final class RedisServer implements AutoCloseable {
     /** Its log, and what it knows of a Cluster: no data. */
     private static final Set<String> KEPT = Set.of("log", "nodes.conf");
 
-    private final Path folder;
+    private final ServerProcess process = new ServerProcess();
+    private final Path folder = process.folder();
     private final List<String> settings;
     private final Map<String, String> environment = new LinkedHashMap<>();
-    private final Thread atExit = new Thread(this::kill);
 
     /** For a sentinel, which does not start without a file that it may write. */
     private final List<String> file;
 
     private int port;
-    private Process process;
 
     /** How a test talks to the server: with nothing of the library under test. */
     private String password;
@@ -78,81 +76,42 @@ public final class RedisServer implements AutoCloseable {
         password = pass < 0 ? null : this.settings.get(pass + 1);
         int fixed = this.settings.indexOf("--port");
         port = fixed < 0 ? 0 : Integer.parseInt(this.settings.get(fixed + 1));
-        try {
-            folder = Files.createTempDirectory("mre");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        Runtime.getRuntime().addShutdownHook(atExit);
+
         start();
     }
 
     /** Starts it again, on the port that it had and with the data that is left. Returns when it answers. */
     public void start() {
-        try {
-            for (int i = 0; i < 10; i++) {
-                if (port == 0) {
-                    port = Ports.free();
-                }
-                List<String> command = new ArrayList<>(List.of("redis-server"));
-                if (!file.isEmpty()) {
-                    Path config = folder.resolve("sentinel.conf");
-                    if (!Files.exists(config)) {
-                        Files.write(config, file);
-                    }
-                    Collections.addAll(command, config.toString(), "--sentinel");
-                }
-                Collections.addAll(command, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no");
-                Collections.addAll(command, "--dir", folder.toString(), "--port", String.valueOf(port));
-                command.addAll(settings);
-                ProcessBuilder builder = new ProcessBuilder(command)
-                        .directory(folder.toFile())
-                        .redirectErrorStream(true)
-                        .redirectOutput(ProcessBuilder.Redirect.appendTo(
-                                folder.resolve("log").toFile()));
-                builder.environment().putAll(environment);
-                try {
-                    process = builder.start();
-                } catch (IOException e) {
-                    throw new AssertionError(
-                            "the Redis server is not installed. Run ./verify, or this line:"
-                                    + " sudo apt-get install -y --no-install-recommends redis-server",
-                            e);
-                }
-                if (answers()) {
-                    return;
-                }
-                // The port was taken meanwhile.
-                process.waitFor();
-                if (i > 5 && !settings.contains("--port")) {
-                    port = 0;
-                }
-            }
-            throw new AssertionError("does not start: " + log());
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.start(this::command, this::answers);
     }
 
-    private boolean answers() throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (process.isAlive()) {
-            try {
-                if (info("server").get("process_id").equals(String.valueOf(process.pid()))
-                        && info("persistence").getOrDefault("loading", "0").equals("0")) {
-                    return true;
-                }
-            } catch (AssertionError | UncheckedIOException e) {
-                // Not yet.
-            }
-            if (System.nanoTime() > end) {
-                throw new AssertionError("not ready after a minute: " + log());
-            }
-            TimeUnit.MILLISECONDS.sleep(5);
+    private ProcessBuilder command(int attempt) throws IOException {
+        if (port == 0 || (attempt > 6 && !settings.contains("--port"))) {
+            port = Ports.free();
         }
-        return false;
+        List<String> command = new ArrayList<>(List.of("redis-server"));
+        if (!file.isEmpty()) {
+            Path config = folder.resolve("sentinel.conf");
+            if (!Files.exists(config)) {
+                Files.write(config, file);
+            }
+            Collections.addAll(command, config.toString(), "--sentinel");
+        }
+        Collections.addAll(command, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no");
+        Collections.addAll(command, "--dir", folder.toString(), "--port", String.valueOf(port));
+        command.addAll(settings);
+        ProcessBuilder builder = new ProcessBuilder(command);
+        builder.environment().putAll(environment);
+        return builder;
+    }
+
+    private boolean answers() {
+        try {
+            return info("server").get("process_id").equals(String.valueOf(process.pid()))
+                    && info("persistence").getOrDefault("loading", "0").equals("0");
+        } catch (AssertionError errorReply) {
+            return false;
+        }
     }
 
     public int port() {
@@ -170,11 +129,7 @@ public final class RedisServer implements AutoCloseable {
 
     /** What it wrote to its log. */
     public String log() {
-        try {
-            return Files.readString(folder.resolve("log"));
-        } catch (IOException e) {
-            return e.toString();
-        }
+        return process.log();
     }
 
     /**
@@ -272,22 +227,12 @@ public final class RedisServer implements AutoCloseable {
 
     /** STOP or CONT. */
     public void signal(String name) {
-        Faults.signal(name, process.pid());
+        process.signal(name);
     }
 
     /** By SIGKILL: memory is lost, files stay. */
     public void kill() {
-        // Who rewrites its files for it would go on doing so.
-        List<ProcessHandle> writers = process.descendants().toList();
-        process.destroyForcibly();
-        writers.forEach(ProcessHandle::destroyForcibly);
-        try {
-            process.waitFor();
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
-        writers.forEach(each ->
-                each.onExit().completeOnTimeout(each, 10, TimeUnit.SECONDS).join());
+        process.kill();
     }
 
     /** Removes the data of a server that does not run: it starts again as a new one, in a Cluster at its old place. */
@@ -315,7 +260,7 @@ public final class RedisServer implements AutoCloseable {
     void restore(Path copy) {
         wipe();
         copy(copy, folder);
-        delete(copy);
+        ServerProcess.delete(copy);
     }
 
     private static void copy(Path from, Path to) {
@@ -333,24 +278,8 @@ public final class RedisServer implements AutoCloseable {
         }
     }
 
-    private static void delete(Path folder) {
-        try (Stream<Path> files = Files.walk(folder)) {
-            for (Path each : files.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
-                Files.delete(each);
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
     @Override
     public void close() {
-        kill();
-        delete(folder);
-        try {
-            Runtime.getRuntime().removeShutdownHook(atExit);
-        } catch (IllegalStateException e) {
-            // This JVM ends.
-        }
+        process.close();
     }
 }

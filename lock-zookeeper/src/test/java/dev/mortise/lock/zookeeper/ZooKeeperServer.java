@@ -1,8 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.tck.Faults;
-import java.io.File;
+import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
@@ -12,11 +11,9 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -28,13 +25,12 @@ public final class ZooKeeperServer implements AutoCloseable {
     /** Of this length in milliseconds, unless its settings say otherwise: sessions of 200 ms to 60 s. */
     public static final int TICK = 100;
 
-    private final Path folder;
+    private final ServerProcess process = new ServerProcess();
+    private final Path folder = process.folder();
     private final List<String> settings;
     private final Map<String, String> environment;
-    private final Thread atExit = new Thread(this::kill);
     private final boolean alone;
     private int port;
-    private Process process;
 
     /**
      * Starts one that is alone.
@@ -69,12 +65,6 @@ public final class ZooKeeperServer implements AutoCloseable {
         this.environment = Map.copyOf(environment);
         this.port = port;
         this.settings = List.copyOf(settings);
-        try {
-            folder = Files.createTempDirectory("mzk");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        Runtime.getRuntime().addShutdownHook(atExit);
     }
 
     /**
@@ -82,25 +72,13 @@ public final class ZooKeeperServer implements AutoCloseable {
      * a member of a cluster may not have joined yet.
      */
     public void start() {
-        try {
-            for (int i = 0; i < 10; i++) {
-                process = launch();
-                if (!alone || answers()) {
-                    return;
-                }
-                // The port was taken meanwhile.
-                process.waitFor();
-                port = Ports.free();
-            }
-            throw new AssertionError("does not start: " + log());
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.start(this::command, () -> !alone || !role().isEmpty());
     }
 
-    private Process launch() throws IOException {
+    private ProcessBuilder command(int attempt) throws IOException {
+        if (alone && attempt > 0) {
+            port = Ports.free();
+        }
         Map<String, String> lines = new LinkedHashMap<>();
         lines.put("tickTime", String.valueOf(TICK));
         // A member that has won an election alone waits so long for the others before it looks again.
@@ -133,9 +111,7 @@ public final class ZooKeeperServer implements AutoCloseable {
                 lines.entrySet().stream()
                         .map(line -> line.getKey() + "=" + line.getValue())
                         .collect(Collectors.toList()));
-        List<String> command = new ArrayList<>(
-                List.of(Path.of(System.getProperty("java.home"), "bin", "java").toString()));
-        command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"));
+        List<String> command = new ArrayList<>();
         command.addAll(List.of("-Xshare:auto", "-Xms24m", "-Xmx192m"));
         command.add("-Dorg.slf4j.simpleLogger.defaultLogLevel=info");
         command.add("-Dorg.slf4j.simpleLogger.showDateTime=true");
@@ -146,36 +122,11 @@ public final class ZooKeeperServer implements AutoCloseable {
         command.add("-Dzookeeper.fastleader.maxNotificationInterval=400");
         command.add("-Dzookeeper.leaderConnectDelayDuringRetryMs=50");
         command.addAll(properties);
-        // Absolute, because it runs in a folder of its own.
-        command.addAll(List.of(
-                "-cp",
-                Stream.of(System.getProperty("java.class.path").split(File.pathSeparator, -1))
-                        .map(each -> Path.of(each).toAbsolutePath().toString())
-                        .collect(Collectors.joining(File.pathSeparator))));
         command.add("org.apache.zookeeper.server.quorum.QuorumPeerMain");
         command.add(file.toString());
-        ProcessBuilder builder = new ProcessBuilder(command)
-                .directory(folder.toFile())
-                .redirectErrorStream(true)
-                .redirectOutput(
-                        ProcessBuilder.Redirect.appendTo(folder.resolve("log").toFile()));
-        builder.environment().remove("JAVA_TOOL_OPTIONS");
+        ProcessBuilder builder = ServerProcess.java(command);
         builder.environment().putAll(environment);
-        return builder.start();
-    }
-
-    private boolean answers() throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
-        while (process.isAlive()) {
-            if (!role().isEmpty()) {
-                return true;
-            }
-            if (System.nanoTime() > end) {
-                throw new AssertionError("not ready after a minute: " + log());
-            }
-            TimeUnit.MILLISECONDS.sleep(5);
-        }
-        return false;
+        return builder;
     }
 
     public int port() {
@@ -202,11 +153,7 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     /** What it wrote to its log. */
     public String log() {
-        try {
-            return Files.readString(folder.resolve("log"));
-        } catch (IOException e) {
-            return e.toString();
-        }
+        return process.log();
     }
 
     /** {@code standalone}, {@code leader}, {@code follower}; empty if it serves nobody now. */
@@ -258,29 +205,17 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     /** STOP or CONT. */
     public void signal(String name) {
-        Faults.signal(name, process.pid());
+        process.signal(name);
     }
 
     /** By SIGKILL: memory is lost, files stay. */
     public void kill() {
-        if (process != null) {
-            process.destroyForcibly();
-            awaitEnd();
-        }
+        process.kill();
     }
 
     /** By SIGTERM, as an operator does it. */
     public void stop() {
-        process.destroy();
-        awaitEnd();
-    }
-
-    private void awaitEnd() {
-        try {
-            process.waitFor();
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        process.stop("TERM");
     }
 
     /** A copy of its data, for {@link #restore}; as it is on the disk if it is stopped by a signal meanwhile. */
@@ -298,7 +233,7 @@ public final class ZooKeeperServer implements AutoCloseable {
 
     /** While it does not run: all of its data is gone. */
     void loseData() {
-        delete(log(data()));
+        ServerProcess.delete(log(data()));
     }
 
     /** Transactions, snapshots and epochs; not the number of a member. */
@@ -317,24 +252,8 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
     }
 
-    private static void delete(Path folder) {
-        try (Stream<Path> files = Files.walk(folder)) {
-            for (Path each : files.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
-                Files.delete(each);
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
     @Override
     public void close() {
-        kill();
-        delete(folder);
-        try {
-            Runtime.getRuntime().removeShutdownHook(atExit);
-        } catch (IllegalStateException e) {
-            // This JVM ends.
-        }
+        process.close();
     }
 }
