@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -20,12 +21,6 @@ public final class EtcdProvider implements BackendProvider {
     private static final Option<String> PREFIX = Option.text(
             "prefix", StoredLayout.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
 
-    private static final Option<String> TRUST = Option.text(
-            "trust", "", "A PEM file with the certificates to trust, in place of those that the JVM trusts.");
-
-    private static final Option<String> IDENTITY = Option.text(
-            "identity", "", "A PEM file with this client's certificate and private key, for servers that ask for one.");
-
     /** For {@link java.util.ServiceLoader}. */
     public EtcdProvider() {}
 
@@ -36,7 +31,7 @@ public final class EtcdProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(PREFIX, TRUST, IDENTITY);
+        return List.of(PREFIX, TlsOptions.TRUST, TlsOptions.IDENTITY);
     }
 
     @Override
@@ -57,13 +52,9 @@ public final class EtcdProvider implements BackendProvider {
         if (uri.user().isEmpty() && uri.password().isPresent()) {
             throw new IllegalArgumentException("password is given without a user");
         }
-        String trust = uri.get(TRUST);
-        String identity = uri.get(IDENTITY);
+
         boolean secure = uri.scheme().equals(SECURE);
-        if (!secure && !(trust.isEmpty() && identity.isEmpty())) {
-            throw new IllegalArgumentException(
-                    "option " + (trust.isEmpty() ? "identity" : "trust") + " means nothing without TLS: use etcds://");
-        }
+        TlsOptions tls = TlsOptions.read(uri, secure, "etcds://");
         List<GrpcWire.Address> addresses = uri.hosts().stream()
                 .map(host -> new GrpcWire.Address(host.name(), host.port().orElse(PORT)))
                 .distinct()
@@ -73,8 +64,7 @@ public final class EtcdProvider implements BackendProvider {
                 addresses,
                 uri.user().orElse(null),
                 uri.password().orElse(null),
-                secure ? Tls.of(trust, identity) : null,
-                !identity.isEmpty(),
+                tls,
                 context.callTimeout());
         return new EtcdBackend(wire, prefix, context).opened();
     }

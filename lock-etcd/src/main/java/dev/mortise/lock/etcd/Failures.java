@@ -1,14 +1,10 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.TlsFailures;
 import io.grpc.Status;
-import java.security.cert.CertPathBuilderException;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateExpiredException;
-import java.security.cert.CertificateNotYetValidException;
 import java.util.Locale;
 import java.util.stream.Stream;
-import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** Maps gRPC statuses and etcd errors to {@link StoreFailure}. */
@@ -83,7 +79,7 @@ final class Failures {
             return answered(
                     server, said, "see the alarms of etcd, and do not trust it before they are solved", failure);
         }
-        StoreFailure tls = tls(failure, server, kind == Kind.IDENTITY);
+        StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
             return tls;
         }
@@ -130,60 +126,5 @@ final class Failures {
         }
         String message = deepest == failure ? said : deepest.getMessage();
         return message == null || message.isEmpty() ? deepest.getClass().getSimpleName() : message;
-    }
-
-    /** No TLS with this server, and why. */
-    private static @Nullable StoreFailure tls(Throwable failure, String server, boolean shows) {
-        boolean handshake = false;
-        for (Throwable t = failure; t != null; t = t.getCause()) {
-            if (t instanceof CertificateExpiredException || t instanceof CertificateNotYetValidException) {
-                return new StoreFailure(
-                        "the certificate of " + server + " is not valid now: " + t.getMessage(),
-                        "give the server a new one, and look at this machine's clock",
-                        false,
-                        failure);
-            }
-            if (t instanceof CertPathBuilderException) {
-                return new StoreFailure(
-                        "the certificate of " + server + " is not trusted: " + t.getMessage(),
-                        "give the certificate of its authority, a PEM file, as option trust=FILE",
-                        false,
-                        failure);
-            }
-            handshake |= t instanceof SSLException;
-        }
-        for (Throwable t = failure; t != null; t = t.getCause()) {
-            if (t instanceof CertificateException) {
-                String why = String.valueOf(t.getMessage());
-                boolean name = why.contains("matching") || why.contains("subject alternative");
-                return new StoreFailure(
-                        "the certificate of " + server + (name ? " is that of another host: " : " is refused: ") + why,
-                        name ? "use a name that stands in the certificate" : "give the server another certificate",
-                        false,
-                        failure);
-            }
-        }
-        if (!handshake) {
-            return null;
-        }
-        String why = root(failure, "");
-        if (why.toLowerCase(Locale.ROOT).contains("not an ssl/tls record")) {
-            return new StoreFailure(
-                    "no TLS handshake with " + server + ": " + why,
-                    "check that it speaks TLS on this port; if not, use etcd://",
-                    false,
-                    failure);
-        }
-        return new StoreFailure(
-                server + " refused the TLS connection: "
-                        + (shows
-                                ? "it may not trust the certificate of the client"
-                                : "it may ask for a certificate of the client")
-                        + " (" + why + ")",
-                shows
-                        ? "see whether it trusts the one of identity=FILE"
-                        : "give certificate and private key, a PEM file, as option identity=FILE",
-                false,
-                failure);
     }
 }

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.TlsOptions;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
 import io.etcd.jetcd.api.Compare;
@@ -41,6 +42,7 @@ import io.grpc.ForwardingClientCall;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
+import io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientCalls;
@@ -50,6 +52,8 @@ import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.channel.socket.nio.NioSocketChannel;
 import io.netty.handler.ssl.SslContext;
+import io.netty.handler.ssl.SslContextBuilder;
+import io.netty.handler.ssl.SslProvider;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -68,6 +72,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -133,21 +138,22 @@ final class GrpcWire implements Wire {
      *
      * @param shown the store as people know it
      * @param tls null for none
-     * @param showsIdentity whether there is a certificate of the client in it
      */
     GrpcWire(
             String shown,
             List<Address> addresses,
             @Nullable String user,
             @Nullable String password,
-            @Nullable SslContext tls,
-            boolean showsIdentity,
+            @Nullable TlsOptions tls,
             Duration callTimeout) {
         this.shown = shown;
         this.user = user;
         this.password = password;
-        kind = tls == null ? Failures.Kind.PLAIN : showsIdentity ? Failures.Kind.IDENTITY : Failures.Kind.SECURE;
+        kind = tls == null
+                ? Failures.Kind.PLAIN
+                : tls.identity().isPresent() ? Failures.Kind.IDENTITY : Failures.Kind.SECURE;
         share = callTimeout.toNanos() / 3;
+        SslContext ssl = tls == null ? null : sslContext(tls);
         for (Address address : addresses) {
             NettyChannelBuilder builder = NettyChannelBuilder.forAddress(address.host(), address.port())
                     .eventLoopGroup(loop)
@@ -158,12 +164,23 @@ final class GrpcWire implements Wire {
                     // Finds connections that end in silence; more often than each five seconds etcd would not have it.
                     .keepAliveTime(10, TimeUnit.SECONDS)
                     .keepAliveTimeout(Math.max(1, callTimeout.toMillis()), TimeUnit.MILLISECONDS);
-            if (tls == null) {
+            if (ssl == null) {
                 builder.usePlaintext();
             } else {
-                builder.sslContext(tls);
+                builder.sslContext(ssl);
             }
             servers.add(new Server(address.toString(), builder.build()));
+        }
+    }
+
+    private static SslContext sslContext(TlsOptions tls) {
+        SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK);
+        tls.trust().ifPresent(builder::trustManager);
+        tls.identity().ifPresent(builder::keyManager);
+        try {
+            return builder.build();
+        } catch (SSLException e) {
+            throw new IllegalArgumentException("TLS cannot be used: " + e.getMessage(), e);
         }
     }
 
@@ -309,7 +326,7 @@ final class GrpcWire implements Wire {
                     continue;
                 }
                 if (!e.isUnavailable()) {
-                    if (servers.size() == 1 || !isTls(e) || limit.left() < share) {
+                    if (servers.size() == 1 || e.kind() != StoreFailure.Kind.TLS || limit.left() < share) {
                         throw e;
                     }
                 }
@@ -323,11 +340,6 @@ final class GrpcWire implements Wire {
                 pause = Math.min(LONGEST_PAUSE, pause * 2);
             }
         }
-    }
-
-    private static boolean isTls(StoreFailure e) {
-        return String.valueOf(e.getMessage()).contains("TLS")
-                || String.valueOf(e.getMessage()).contains("certificate");
     }
 
     /** Tells the servers who this is, and gets a token for it. */
@@ -1093,7 +1105,7 @@ final class GrpcWire implements Wire {
             } catch (ExecutionException e) {
                 Throwable cause = e.getCause();
                 StoreFailure trouble = Failures.of(cause == null ? e : cause, server.shown(), false, kind);
-                if (!trouble.isUnavailable() && !isTls(trouble)) {
+                if (!trouble.isUnavailable() && trouble.kind() != StoreFailure.Kind.TLS) {
                     // Who may not ask this may still lock.
                     LOG.log(Level.WARNING, shown + ": version not checked: " + trouble.getMessage());
                     repaired = false;

@@ -1,5 +1,7 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.TlsFailures;
+import dev.mortise.lock.internal.TlsOptions;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -13,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
+import javax.net.ssl.SSLSocketFactory;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.ClientSetInfoConfig;
 import redis.clients.jedis.CommandArguments;
@@ -34,26 +37,16 @@ final class Dialer implements Servers.Opener {
 
     private final JedisClientConfig config;
     private final int timeout;
-    private final @Nullable Tls tls;
-
-    /** A connection that could not be made, and what to do about it. */
-    static final class Refused extends JedisConnectionException {
-        private static final long serialVersionUID = 1;
-
-        final String advice;
-
-        Refused(String what, String advice, @Nullable Throwable cause) {
-            super(what, cause);
-            this.advice = advice;
-        }
-    }
+    private final @Nullable SSLSocketFactory tls;
+    private final TlsFailures tlsFailures;
 
     /**
      * @param password null for none
      * @param tls null for none
      */
-    Dialer(@Nullable String user, @Nullable String password, int database, @Nullable Tls tls, Duration timeout) {
-        this.tls = tls;
+    Dialer(@Nullable String user, @Nullable String password, int database, @Nullable TlsOptions tls, Duration timeout) {
+        this.tls = tls == null ? null : tls.socketFactory();
+        tlsFailures = new TlsFailures(tls != null && tls.identity().isPresent(), "redis:// or tls=false");
         // Less than that: why there is no connection must be known before the caller has given up.
         this.timeout = (int) Math.max(1, Math.min(Integer.MAX_VALUE, timeout.toMillis() / 4 * 3));
         DefaultJedisClientConfig.Builder builder = DefaultJedisClientConfig.builder()
@@ -104,7 +97,7 @@ final class Dialer implements Servers.Opener {
             greet(connection);
             fine = true;
             return connection;
-        } catch (Refused | JedisDataException e) {
+        } catch (ConnectFailure | JedisDataException e) {
             throw e;
         } catch (JedisConnectionException e) {
             if (link != null && link.isLate()) {
@@ -114,9 +107,9 @@ final class Dialer implements Servers.Opener {
                 throw e;
             }
             if (tls != null) {
-                throw tls.afterHandshake(server.toString(), e);
+                throw new ConnectFailure(tlsFailures.clientRejected(server.toString(), e));
             }
-            throw new Refused(
+            throw new ConnectFailure(
                     server + " ended the connection before it answered: " + e.getMessage(),
                     "check that it is a Redis server; if it asks for TLS, use rediss:// or tls=true",
                     e);
@@ -144,10 +137,10 @@ final class Dialer implements Servers.Opener {
         } catch (JedisDataException e) {
             String message = String.valueOf(e.getMessage());
             if (message.startsWith("ERR max number of clients")) {
-                throw new Refused(message, "let it take more clients (maxclients), or close some", e);
+                throw new ConnectFailure(message, "let it take more clients (maxclients), or close some", e);
             }
             if (message.startsWith("DENIED")) {
-                throw new Refused(
+                throw new ConnectFailure(
                         "the server is in protected mode and takes no clients of other machines",
                         "give its users passwords, then set protected-mode to no",
                         e);
@@ -215,8 +208,8 @@ final class Dialer implements Servers.Opener {
         return (int) Math.max(1, TimeUnit.NANOSECONDS.toMillis(end - System.nanoTime()));
     }
 
-    private static Socket tls(Tls tls, Socket socket, HostAndPort server) throws IOException {
-        SSLSocket secure = (SSLSocket) tls.sockets.createSocket(socket, server.getHost(), server.getPort(), true);
+    private Socket tls(SSLSocketFactory tls, Socket socket, HostAndPort server) throws IOException {
+        SSLSocket secure = (SSLSocket) tls.createSocket(socket, server.getHost(), server.getPort(), true);
         SSLParameters parameters = secure.getSSLParameters();
         // The name in the certificate must be the one that was asked for.
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
@@ -224,7 +217,7 @@ final class Dialer implements Servers.Opener {
         try {
             secure.startHandshake();
         } catch (IOException e) {
-            throw tls.refused(server.toString(), server.getHost(), e);
+            throw new ConnectFailure(tlsFailures.handshake(server.toString(), e));
         }
         return secure;
     }

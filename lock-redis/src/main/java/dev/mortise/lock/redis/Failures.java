@@ -76,8 +76,8 @@ final class Failures {
     static StoreFailure disconnected(JedisException error, boolean effect, String server) {
         Throwable root = error;
         for (int i = 0; i < 10; i++) {
-            if (root instanceof Dialer.Refused refused) {
-                return new StoreFailure(String.valueOf(refused.getMessage()), refused.advice, effect, error);
+            if (root instanceof ConnectFailure refused) {
+                return refused.diagnosis().orEffect(effect);
             }
             Throwable next = root.getCause();
             if (next == null && root.getSuppressed().length > 0) {

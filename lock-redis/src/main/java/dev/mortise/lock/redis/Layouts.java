@@ -86,12 +86,12 @@ final class Layouts {
                 return;
             }
             StoreFailure trouble = Failures.disconnected(failure, false, server.toString());
-            boolean known = failure instanceof Dialer.Refused;
+            boolean known = failure instanceof ConnectFailure;
             add(server, String.valueOf(trouble.getMessage()), known ? trouble.advice() : null);
         }
 
-        Dialer.Refused refused(String what, String otherwise) {
-            return new Dialer.Refused(
+        ConnectFailure refused(String what, String otherwise) {
+            return new ConnectFailure(
                     what + " (" + String.join("; ", told) + ")", advice == null ? otherwise : advice, null);
         }
     }
@@ -289,7 +289,7 @@ final class Layouts {
                 slots = all;
                 HostAndPort found = all.get(slot);
                 if (found == null) {
-                    throw new Dialer.Refused(
+                    throw new ConnectFailure(
                             "no server of the cluster keeps slot " + slot,
                             "see CLUSTER INFO, and give the slot to a server",
                             null);
@@ -339,7 +339,7 @@ final class Layouts {
                 }
             }
             if (found.isEmpty()) {
-                throw new Dialer.Refused(
+                throw new ConnectFailure(
                         from + " keeps no slots of a cluster",
                         "give addresses of servers that belong to the cluster, and let it have its slots",
                         null);

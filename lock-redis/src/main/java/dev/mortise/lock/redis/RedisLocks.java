@@ -118,7 +118,7 @@ public final class RedisLocks {
             }
             return connection;
         } catch (NoSuchElementException e) {
-            throw new Dialer.Refused(
+            throw new ConnectFailure(
                     "the pool of the application's client had no connection in " + wait.toMillis() + " ms",
                     "let it be larger (maxTotal), or look for what keeps its connections",
                     e);

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -31,12 +32,6 @@ public final class RedisProvider implements BackendProvider {
     private static final Option<Boolean> TLS =
             Option.flag("tls", false, "Whether to use TLS with Sentinel and Cluster; rediss always does.");
 
-    private static final Option<String> TRUST = Option.text(
-            "trust", "", "A PEM file with the certificates to trust, in place of those that the JVM trusts.");
-
-    private static final Option<String> IDENTITY = Option.text(
-            "identity", "", "A PEM file with this client's certificate and private key, for servers that ask for one.");
-
     private static final Option<Integer> DATABASE = Option.number(
             "database", 0, 0, 1_000_000, "The number of the database with Sentinel; with redis it is the path.");
 
@@ -60,7 +55,15 @@ public final class RedisProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(PREFIX, REPLICAS, TLS, TRUST, IDENTITY, DATABASE, SENTINEL_USER, SENTINEL_PASSWORD);
+        return List.of(
+                PREFIX,
+                REPLICAS,
+                TLS,
+                TlsOptions.TRUST,
+                TlsOptions.IDENTITY,
+                DATABASE,
+                SENTINEL_USER,
+                SENTINEL_PASSWORD);
     }
 
     @Override
@@ -75,16 +78,12 @@ public final class RedisProvider implements BackendProvider {
         int replicas = uri.get(REPLICAS);
         List<HostAndPort> hosts = hosts(uri, sentinel ? 26379 : 6379, sentinel || cluster);
         boolean secure = uri.scheme().equals(SECURE) || uri.get(TLS);
-        String trust = uri.get(TRUST);
-        String identity = uri.get(IDENTITY);
-        if (!secure && !(trust.isEmpty() && identity.isEmpty())) {
-            throw new IllegalArgumentException("option " + (trust.isEmpty() ? "identity" : "trust")
-                    + " means nothing without TLS: use rediss://, or tls=true");
-        }
+
+        TlsOptions tls = TlsOptions.read(uri, secure, "rediss://, or tls=true");
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException("user is given without a password");
         }
-        Tls tls = secure ? Tls.of(trust, identity) : null;
+
         Dialer dialer = new Dialer(
                 uri.user().orElse(null),
                 uri.password().orElse(null),

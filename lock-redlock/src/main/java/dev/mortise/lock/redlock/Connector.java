@@ -1,5 +1,7 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.TlsFailures;
+import dev.mortise.lock.internal.TlsOptions;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.channel.socket.nio.NioDatagramChannel;
@@ -45,7 +47,7 @@ final class Connector implements AutoCloseable {
     Link link(
             String host,
             int port,
-            boolean tls,
+            @Nullable TlsOptions tls,
             @Nullable String user,
             @Nullable String password,
             int database,
@@ -53,7 +55,7 @@ final class Connector implements AutoCloseable {
         String shown = (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;
         int millis = (int) Math.max(1, timeoutNanos / 1_000_000);
         RedisClientConfig config = new RedisClientConfig();
-        config.setAddress(new RedisURI(tls ? "rediss" : "redis", host, port));
+        config.setAddress(new RedisURI(tls != null ? "rediss" : "redis", host, port));
         config.setTimer(timer)
                 .setGroup(group)
                 .setExecutor(group)
@@ -70,7 +72,13 @@ final class Connector implements AutoCloseable {
         if (password != null) {
             config.setPassword(password);
         }
-        return new Link(shown, config, timer, timeoutNanos);
+        TlsFailures tlsFailures = null;
+        if (tls != null) {
+            tls.trust().ifPresent(config::setSslTrustManagerFactory);
+            tls.identity().ifPresent(config::setSslKeyManagerFactory);
+            tlsFailures = new TlsFailures(tls.identity().isPresent(), "redlock://");
+        }
+        return new Link(shown, config, tlsFailures, timer, timeoutNanos);
     }
 
     @Override

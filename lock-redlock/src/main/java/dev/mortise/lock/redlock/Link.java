@@ -1,5 +1,7 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.Node.Silence;
 import io.netty.util.Timeout;
 import io.netty.util.Timer;
@@ -46,6 +48,7 @@ final class Link implements Wire {
 
     private final String name;
     private final RedisClientConfig config;
+    private final @Nullable TlsFailures tls;
     private final Timer timer;
     private final long timeout;
 
@@ -67,9 +70,10 @@ final class Link implements Wire {
      * @param config says where it is, and with which group, timer and executor
      * @param timeout how long to wait for an answer, in nanoseconds
      */
-    Link(String name, RedisClientConfig config, Timer timer, long timeout) {
+    Link(String name, RedisClientConfig config, @Nullable TlsFailures tls, Timer timer, long timeout) {
         this.name = name;
         this.config = config;
+        this.tls = tls;
         this.timer = timer;
         this.timeout = timeout;
     }
@@ -175,7 +179,10 @@ final class Link implements Wire {
             limit = timer.newTimeout(
                     t -> {
                         if (over.compareAndSet(false, true)) {
-                            failed("no connection within " + nanos / 1_000_000 + " ms");
+                            failed("no connection within " + nanos / 1_000_000 + " ms"
+                                    + (tls == null || connected
+                                            ? ""
+                                            : "; if this port has no TLS, use " + tls.howToDisable()));
                         }
                     },
                     nanos,
@@ -217,11 +224,22 @@ final class Link implements Wire {
                     }
                     limit.cancel();
                     if (made == null) {
-                        failed(silence == null ? "not connected" : reason(silence));
+                        failed(silence == null ? "not connected" : whyNotConnected(silence));
                     } else {
                         opened(made);
                     }
                 });
+    }
+
+    private String whyNotConnected(Throwable failure) {
+        if (tls == null) {
+            return reason(failure);
+        }
+        StoreFailure diagnosis = tls.diagnose(name, failure);
+        if (diagnosis == null && !connected && Protocol.cause(failure) instanceof Silence) {
+            diagnosis = tls.clientRejected(name, null);
+        }
+        return diagnosis == null ? reason(failure) : diagnosis.describe();
     }
 
     private void opened(Session made) {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.redlock.Node.Silence;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.spi.BackendContext;
@@ -43,7 +44,8 @@ final class Opening {
     static final Option<String> USER = Option.text("user", "", "The user at every server.");
     static final Option<String> PASSWORD = Option.secret("password", "The password at every server.");
 
-    static final List<Option<?>> OPTIONS = List.of(ATTEMPT, LONGEST, USER, PASSWORD);
+    static final List<Option<?>> OPTIONS =
+            List.of(ATTEMPT, LONGEST, USER, PASSWORD, TlsOptions.TRUST, TlsOptions.IDENTITY);
 
     private final String store;
     private final Terms terms;
@@ -96,6 +98,7 @@ final class Opening {
         Terms terms = terms(uri.get(ATTEMPT), uri.get(LONGEST));
         boolean given =
                 uri.options().containsKey(ATTEMPT.name()) || uri.options().containsKey(LONGEST.name());
+        TlsOptions tls = TlsOptions.read(uri, uri.scheme().equals(TLS), TLS + "://");
         Connector connector = new Connector();
         return new Opening(
                 uri.toString(),
@@ -109,7 +112,7 @@ final class Opening {
                         links.add(connector.link(
                                 host.name(),
                                 host.port().orElse(PORT),
-                                uri.scheme().equals(TLS),
+                                tls,
                                 uri.user().orElse(null),
                                 uri.password().orElse(null),
                                 database,

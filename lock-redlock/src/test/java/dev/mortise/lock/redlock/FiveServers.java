@@ -70,7 +70,7 @@ final class FiveServers implements Store, Faults {
         long timeout = callTimeout.toNanos() / 4;
         List<Node> nodes = deployment.proxies.stream()
                 .map(each -> mistake.apply(
-                        new RedisNode(connector.link("127.0.0.1", each.port(), false, null, null, 0, timeout), twins)))
+                        new RedisNode(connector.link("127.0.0.1", each.port(), null, null, null, 0, timeout), twins)))
                 .toList();
         Protocol protocol = new Protocol(
                 nodes,

@@ -27,7 +27,7 @@ class LinkTest {
                 Connector connector = new Connector()) {
             server.setSoTimeout(60_000);
             Link link = connector.link(
-                    "127.0.0.1", server.getLocalPort(), false, null, null, 0, TimeUnit.MINUTES.toNanos(1));
+                    "127.0.0.1", server.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(1));
             List<CompletableFuture<List<Object>>> queued =
                     Stream.generate(() -> call(link)).limit(2_000).toList();
             try (Socket first = server.accept()) {

@@ -77,7 +77,7 @@ class NarrowTest {
             RedisNode.Twins twins = new RedisNode.Twins();
             long timeout = TimeUnit.SECONDS.toNanos(30);
             five.proxies.forEach(proxy -> nodes.add(
-                    new RedisNode(connector.link("127.0.0.1", proxy.port(), false, null, null, 0, timeout), twins)));
+                    new RedisNode(connector.link("127.0.0.1", proxy.port(), null, null, null, 0, timeout), twins)));
             List<Node> listed = new ArrayList<>(nodes);
             if (theOtherWayRound) {
                 Collections.reverse(listed);

@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -21,12 +22,6 @@ public final class ZooKeeperProvider implements BackendProvider {
 
     private static final Option<Boolean> TLS = Option.flag("tls", false, "Whether to use TLS.");
 
-    private static final Option<String> TRUST = Option.text(
-            "trust", "", "A PEM file with the certificates to trust, in place of those that the JVM trusts.");
-
-    private static final Option<String> IDENTITY = Option.text(
-            "identity", "", "A PEM file with this client's certificate and private key, for servers that ask for one.");
-
     private static final Option<Duration> SHORTEST = Option.duration(
             "shortest-lease",
             "1s",
@@ -42,7 +37,7 @@ public final class ZooKeeperProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(TLS, TRUST, IDENTITY, SHORTEST);
+        return List.of(TLS, TlsOptions.TRUST, TlsOptions.IDENTITY, SHORTEST);
     }
 
     @Override
@@ -57,13 +52,6 @@ public final class ZooKeeperProvider implements BackendProvider {
                 .map(host -> (host.name().indexOf(':') >= 0 ? "[" + host.name() + "]" : host.name()) + ":"
                         + host.port().orElse(PORT))
                 .collect(Collectors.joining(","));
-        boolean secure = uri.get(TLS);
-        String trust = uri.get(TRUST);
-        String identity = uri.get(IDENTITY);
-        if (!secure && !(trust.isEmpty() && identity.isEmpty())) {
-            throw new IllegalArgumentException(
-                    "option " + (trust.isEmpty() ? "identity" : "trust") + " means nothing without TLS: use tls=true");
-        }
         if (uri.user().isPresent() != uri.password().isPresent()) {
             throw new IllegalArgumentException(
                     uri.user().isPresent() ? "user is given without a password" : "password is given without a user");
@@ -79,9 +67,7 @@ public final class ZooKeeperProvider implements BackendProvider {
         config.setProperty(
                 ZKClientConfig.ZOOKEEPER_REQUEST_TIMEOUT,
                 String.valueOf(Math.max(1, context.callTimeout().toMillis())));
-        if (secure) {
-            Tls.configure(config, trust, identity);
-        }
+        Tls.configure(config, uri, uri.get(TLS));
         List<Connector.Login> logins = uri.user()
                 .map(user -> List.of(new Connector.Login(
                         "digest", (user + ":" + uri.password().orElse("")).getBytes(StandardCharsets.UTF_8))))

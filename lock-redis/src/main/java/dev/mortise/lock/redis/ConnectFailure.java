@@ -1,0 +1,25 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.StoreFailure;
+import org.jspecify.annotations.Nullable;
+import redis.clients.jedis.exceptions.JedisConnectionException;
+
+/** Carries a diagnosed connection failure through Jedis, whose callbacks may throw only unchecked exceptions. */
+final class ConnectFailure extends JedisConnectionException {
+    private static final long serialVersionUID = 1;
+
+    private final StoreFailure diagnosis;
+
+    ConnectFailure(String what, String advice, @Nullable Throwable cause) {
+        this(new StoreFailure(what, advice, false, cause));
+    }
+
+    ConnectFailure(StoreFailure diagnosis) {
+        super(diagnosis.getMessage(), diagnosis.getCause());
+        this.diagnosis = diagnosis;
+    }
+
+    StoreFailure diagnosis() {
+        return diagnosis;
+    }
+}
