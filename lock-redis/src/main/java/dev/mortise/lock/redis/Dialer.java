@@ -32,7 +32,7 @@ import redis.clients.jedis.exceptions.JedisException;
  * Makes connections of our own. The sockets too: Jedis shows its own to nobody before the TLS handshake and the login
  * are over, and so nobody could end these. For any thread.
  */
-final class Dialer implements Servers.Opener {
+final class Dialer implements Connections.Opener {
     private static final Logger LOG = System.getLogger(Dialer.class.getName());
 
     private final JedisClientConfig config;

@@ -25,8 +25,8 @@ final class Layouts {
         Object ask(HostAndPort server, Protocol.Command command, String... words);
     }
 
-    static Servers.Layout one(HostAndPort server) {
-        return new Servers.Layout() {
+    static Connections.Layout one(HostAndPort server) {
+        return new Connections.Layout() {
             @Override
             public HostAndPort known(int slot) {
                 return server;
@@ -53,12 +53,13 @@ final class Layouts {
     }
 
     /** The server that these sentinels call the master, and that says so itself. */
-    static Servers.Layout sentinel(List<HostAndPort> sentinels, String master, Asker asksSentinels, Asker asksServers) {
+    static Connections.Layout sentinel(
+            List<HostAndPort> sentinels, String master, Asker asksSentinels, Asker asksServers) {
         return new Sentinel(sentinels, master, asksSentinels, asksServers);
     }
 
     /** The masters of the Cluster to which these servers belong, or one of them. */
-    static Servers.Layout cluster(List<HostAndPort> seeds, Asker asker) {
+    static Connections.Layout cluster(List<HostAndPort> seeds, Asker asker) {
         return new Cluster(seeds, asker);
     }
 
@@ -142,7 +143,7 @@ final class Layouts {
         }
     }
 
-    private static final class Sentinel implements Servers.Layout {
+    private static final class Sentinel implements Connections.Layout {
         private final String master;
         private final Asker asksSentinels;
         private final Asker asksServers;
@@ -257,7 +258,7 @@ final class Layouts {
         }
     }
 
-    private static final class Cluster implements Servers.Layout {
+    private static final class Cluster implements Connections.Layout {
         private final List<HostAndPort> seeds;
         private final Asker asker;
         private final Looks looks = new Looks();

@@ -18,7 +18,7 @@ import redis.clients.jedis.exceptions.JedisDataException;
 /**
  * One connection, for one thread at a time; but for {@link #killIfLate} and {@link #kill}, which any thread may call.
  *
- * <p>Each call has a deadline, after which {@link Servers} closes the socket. The limits of a socket are for each single
+ * <p>Each call has a deadline, after which {@link Connections} closes the socket. The limits of a socket are for each single
  * read, so that an answer that trickles in never meets them; there are none for a write; and reading with one costs two
  * calls of the system more, a tenth of an exchange with the same machine. So our own connections have none.
  */
@@ -26,7 +26,7 @@ final class Link {
     private static final long NONE = 0;
     private static final long KILLED = 2;
 
-    final Servers.Server server;
+    final Connections.Server server;
 
     /** When the call under way must be over, by {@link System#nanoTime}, made odd; or one of the even ones above. */
     private final AtomicLong deadline = new AtomicLong(NONE);
@@ -46,7 +46,7 @@ final class Link {
     /** Whether its server is asked for what another still keeps. ASKING is for one request, so it precedes each. */
     boolean asking;
 
-    Link(Servers.Server server) {
+    Link(Connections.Server server) {
         this.server = server;
     }
 

@@ -5,6 +5,8 @@ import dev.mortise.lock.internal.StoreFailure;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -12,8 +14,10 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import redis.clients.jedis.CommandArguments;
+import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Protocol;
 import redis.clients.jedis.exceptions.JedisDataException;
+import redis.clients.jedis.exceptions.JedisException;
 
 /** Looks, when a store is opened, whether a server can keep locks at all. What it may not look at, it says. */
 final class Probe {
@@ -34,7 +38,49 @@ final class Probe {
         this.cluster = cluster;
     }
 
-    void look(Link link, Deadline wait) throws StoreFailure {
+    /** Checks every server that can be reached; at least one must be. */
+    void lookAtAll(Connections servers, Duration callTimeout, Deadline wait) throws StoreFailure, InterruptedException {
+        Collection<HostAndPort> all = servers.all(wait);
+        // One that hangs leaves the others their share.
+        Duration share = all.size() == 1 ? callTimeout : callTimeout.dividedBy(Math.min(4, all.size() + 1));
+        int looked = 0;
+        StoreFailure silent = null;
+        for (HostAndPort each : all) {
+            try {
+                look(servers, each, wait.part(share));
+                looked++;
+            } catch (StoreFailure e) {
+                if (!e.isUnavailable()) {
+                    throw e;
+                }
+                silent = e;
+                if (all.size() > 1) {
+                    LOG.log(
+                            Level.WARNING,
+                            store + ": " + each + " cannot be reached (" + e.getMessage()
+                                    + "); it was not checked, and its names cannot be locked meanwhile");
+                }
+            }
+        }
+        if (looked == 0 && silent != null) {
+            throw silent;
+        }
+    }
+
+    private void look(Connections servers, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
+        Link link = servers.open(at, wait);
+        try {
+            look(link, wait);
+        } catch (JedisDataException e) {
+            throw Failures.answered(e);
+        } catch (JedisException e) {
+            throw Failures.disconnected(e, false, at.toString());
+        } finally {
+            servers.giveBack(link);
+        }
+    }
+
+    private void look(Link link, Deadline wait) throws StoreFailure {
         List<Object> answers = link.exchange(
                 wait,
                 List.of(

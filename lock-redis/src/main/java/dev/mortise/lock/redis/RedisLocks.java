@@ -98,9 +98,10 @@ public final class RedisLocks {
 
     private static LockBackend open(Borrowed source, boolean slotted, String prefix, BackendContext context) {
         String checked = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
-        Servers servers = new Servers(source, source, context.callTimeout());
+        Connections servers = new Connections(source, source, context.callTimeout());
         String store = "Redis by the application's Jedis client";
-        return new RedisBackend(store, checked, 0, slotted, servers, context).probed(new Probe(store, 0, slotted));
+        return new RedisBackend(new Settings(store, checked, 0, slotted, context), servers)
+                .probed(new Probe(store, 0, slotted));
     }
 
     /**
@@ -130,7 +131,7 @@ public final class RedisLocks {
     }
 
     /** Connections of somebody else's pools. */
-    private abstract static class Borrowed implements Servers.Layout, Servers.Opener {
+    private abstract static class Borrowed implements Connections.Layout, Connections.Opener {
         @Override
         public boolean keeps() {
             return false;
@@ -205,7 +206,7 @@ public final class RedisLocks {
     private static final class OfNodes extends Borrowed {
         private final Nodes nodes;
         private final BackendContext context;
-        private final Servers.Layout layout;
+        private final Connections.Layout layout;
 
         OfNodes(Nodes nodes, BackendContext context) {
             this.nodes = nodes;

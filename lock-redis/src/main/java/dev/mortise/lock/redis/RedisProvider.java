@@ -93,7 +93,7 @@ public final class RedisProvider implements BackendProvider {
         // Each of several is given a part of the time: some may hang.
         Duration brief = context.callTimeout().dividedBy(Math.min(4, hosts.size() + 1));
         Dialer asks = new Dialer(uri.user().orElse(null), uri.password().orElse(null), 0, tls, brief);
-        Servers.Layout layout;
+        Connections.Layout layout;
         if (sentinel) {
             Dialer asksSentinels = new Dialer(
                     emptyToNull(uri.get(SENTINEL_USER)), emptyToNull(uri.get(SENTINEL_PASSWORD)), 0, tls, brief);
@@ -101,8 +101,8 @@ public final class RedisProvider implements BackendProvider {
         } else {
             layout = cluster ? Layouts.cluster(hosts, asks::ask) : Layouts.one(hosts.get(0));
         }
-        Servers servers = new Servers(layout, dialer, context.callTimeout());
-        return new RedisBackend(uri.toString(), prefix, replicas, cluster, servers, context)
+        Connections servers = new Connections(layout, dialer, context.callTimeout());
+        return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)
                 .probed(new Probe(uri.toString(), replicas, cluster));
     }
 

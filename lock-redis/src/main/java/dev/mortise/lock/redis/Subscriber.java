@@ -30,7 +30,7 @@ import redis.clients.jedis.exceptions.JedisException;
  * more when it is subscribed again; one that is silent for long is asked for a sign of life; and a waiter comes back by himself
  * when the holder's lease would end.
  */
-final class Subscriber {
+final class Subscriber implements Connections.Chores {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
     /** How long a subscription is kept for the next waiter of the name. */
@@ -47,7 +47,7 @@ final class Subscriber {
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(20);
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
-    private final Servers servers;
+    private final Connections servers;
     private final long callTimeout;
 
     /** How this client is called in the lines of those who wait. */
@@ -87,7 +87,7 @@ final class Subscriber {
     /** Whether a refusal was told of. For the one thread that runs. */
     private volatile boolean told;
 
-    Subscriber(Servers servers, String prefix, long callTimeout) {
+    Subscriber(Connections servers, String prefix, long callTimeout) {
         this.servers = servers;
         this.own = prefix + ":to:" + self;
         this.callTimeout = callTimeout;
@@ -142,9 +142,6 @@ final class Subscriber {
         private boolean called;
 
         private long askFrom;
-
-        /** The ticker before his last question was sent. For the thread that waits. */
-        long since;
 
         private Place(Topic topic, String owner) {
             this.topic = topic;
@@ -587,8 +584,8 @@ final class Subscriber {
      *
      * @return work for another thread, or null
      */
-    @Nullable
-    Runnable chore(long now) {
+    @Override
+    public @Nullable Runnable chore(long now) {
         mutex.lock();
         try {
             Session current = session;
@@ -626,7 +623,8 @@ final class Subscriber {
     }
 
     /** Whether {@link #chore} may become due. */
-    boolean hasChores() {
+    @Override
+    public boolean hasChores() {
         mutex.lock();
         try {
             return session != null;

@@ -217,17 +217,18 @@ class SentinelTest {
             Dialer dialer = new Dialer(null, null, 0, null, RedisStore.CALL_TIMEOUT);
             Layouts.Asker sentinel = (server, command, words) ->
                     List.of("127.0.0.1", String.valueOf(named.get().port()));
-            Servers servers = new Servers(
+            Connections servers = new Connections(
                     Layouts.sentinel(List.of(new HostAndPort("sentinel", 1)), "m", sentinel, dialer::ask),
                     dialer,
                     RedisStore.CALL_TIMEOUT);
             try (RedisBackend backend = new RedisBackend(
-                    "test",
-                    StoredLayout.PREFIX,
-                    0,
-                    false,
-                    servers,
-                    BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT))) {
+                    new Settings(
+                            "test",
+                            StoredLayout.PREFIX,
+                            0,
+                            false,
+                            BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)),
+                    servers)) {
                 List<Grant> held = new ArrayList<>();
                 for (String name : List.of("renewed", "released", "adopted", "waited")) {
                     held.add(acquire(backend, name));
@@ -275,17 +276,18 @@ class SentinelTest {
                 }
                 return List.of("127.0.0.1", String.valueOf(named.get().port()));
             };
-            Servers servers = new Servers(
+            Connections servers = new Connections(
                     Layouts.sentinel(List.of(new HostAndPort("sentinel", 1)), "m", sentinel, dialer::ask),
                     dialer,
                     RedisStore.CALL_TIMEOUT);
             try (RedisBackend backend = new RedisBackend(
-                    "test",
-                    StoredLayout.PREFIX,
-                    0,
-                    false,
-                    servers,
-                    BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT))) {
+                    new Settings(
+                            "test",
+                            StoredLayout.PREFIX,
+                            0,
+                            false,
+                            BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)),
+                    servers)) {
                 first.kill();
                 assertThat(acquire(backend, "a").token()).isPositive();
                 assertThat(named.get()).isSameAs(second);
@@ -304,7 +306,7 @@ class SentinelTest {
             return List.of("127.0.0.1", server.equals(late) ? "1" : "2");
         };
         Layouts.Asker servers = (server, command, words) -> List.of(server.getPort() == 1 ? "slave" : "master");
-        Servers.Layout layout = Layouts.sentinel(List.of(late, told), "m", sentinels, servers);
+        Connections.Layout layout = Layouts.sentinel(List.of(late, told), "m", sentinels, servers);
         HostAndPort found = layout.lookUp(0);
         assertThat(found.getPort()).isEqualTo(2);
         layout.forget(new HostAndPort("127.0.0.1", 1));
@@ -377,7 +379,7 @@ class SentinelTest {
             }
             throw new redis.clients.jedis.exceptions.JedisConnectionException("hangs");
         };
-        Servers.Layout layout = Layouts.sentinel(
+        Connections.Layout layout = Layouts.sentinel(
                 List.of(new HostAndPort("sentinel", 1)), "m", sentinel, (server, command, words) -> List.of());
         List<Thread> threads = new ArrayList<>();
         for (int i = 0; i < 50; i++) {

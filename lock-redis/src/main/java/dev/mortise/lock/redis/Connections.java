@@ -38,7 +38,7 @@ import redis.clients.jedis.exceptions.JedisMovedDataException;
  * another, and the caller waits for it as long as it has time. A third thread closes connections under calls that are
  * late. Nothing is sent again but after an answer that says that nothing was done.
  */
-final class Servers implements AutoCloseable {
+final class Connections implements AutoCloseable {
 
     /** Which server keeps what. For any thread. */
     interface Layout extends AutoCloseable {
@@ -80,6 +80,15 @@ final class Servers implements AutoCloseable {
         boolean keeps();
     }
 
+    /** Periodic work that the watcher thread schedules, at least once a second while there is any. */
+    interface Chores {
+        /** The task that is due, or null. Must not block. */
+        @Nullable
+        Runnable chore(long now);
+
+        boolean hasChores();
+    }
+
     /** The calls that share some of the connections to each server. */
     enum Lane {
         ACQUIRES,
@@ -103,7 +112,7 @@ final class Servers implements AutoCloseable {
         }
 
         void watch() {
-            Servers.this.watch();
+            Connections.this.watch();
         }
 
         private Semaphore lane(Lane lane) {
@@ -141,18 +150,18 @@ final class Servers implements AutoCloseable {
 
     private final Thread watcher = Threads.factory("mortise-redis-watch").newThread(this::watchLinks);
     private volatile boolean watching;
-    private volatile @Nullable Subscriber hints;
+    private volatile @Nullable Chores chores;
     private volatile boolean closed;
 
-    Servers(Layout layout, Opener opener, Duration callTimeout) {
+    Connections(Layout layout, Opener opener, Duration callTimeout) {
         this.layout = layout;
         this.opener = opener;
         this.callTimeout = callTimeout.toNanos();
     }
 
     /** Once. */
-    void start(Subscriber subscriber) {
-        hints = subscriber;
+    void start(Chores chores) {
+        this.chores = chores;
         watcher.start();
     }
 
@@ -253,6 +262,17 @@ final class Servers implements AutoCloseable {
                 }
                 server.lane(lane).release();
             }
+        }
+    }
+
+    /** A call within the call timeout that continues through interrupts. */
+    <T> T callUninterruptibly(Settings settings, String tried, StoredLayout keys, Exchange<T> exchange) {
+        try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
+            return call(Lane.OTHERS, settings.slot(keys), wait, exchange);
+        } catch (StoreFailure e) {
+            throw e.toException(settings.store(), tried);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
         }
     }
 
@@ -426,7 +446,7 @@ final class Servers implements AutoCloseable {
         try {
             link.connection().close();
         } catch (JedisException e) {
-            System.getLogger(Servers.class.getName())
+            System.getLogger(Connections.class.getName())
                     .log(System.Logger.Level.DEBUG, "giving a connection back to its pool", e);
         }
     }
@@ -551,8 +571,8 @@ final class Servers implements AutoCloseable {
                 armed |= link.isArmed();
                 link.killIfLate(now);
             }
-            Subscriber subscriber = hints;
-            Runnable chore = subscriber == null ? null : subscriber.chore(now);
+            Chores periodic = chores;
+            Runnable chore = periodic == null ? null : periodic.chore(now);
             if (chore != null) {
                 try {
                     aside.execute(chore);
@@ -565,8 +585,8 @@ final class Servers implements AutoCloseable {
                 LockSupport.parkNanos(this, step);
             } else if (!watching) {
                 closeIdle(now);
-                boolean more = subscriber != null && subscriber.hasChores();
-                LockSupport.parkNanos(this, more ? Subscriber.LINGER / 3 : IDLE / 4);
+                boolean more = periodic != null && periodic.hasChores();
+                LockSupport.parkNanos(this, more ? TimeUnit.SECONDS.toNanos(1) : IDLE / 4);
             }
         }
     }

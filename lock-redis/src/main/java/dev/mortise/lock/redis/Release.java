@@ -1,0 +1,145 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import redis.clients.jedis.CommandArguments;
+import redis.clients.jedis.Protocol;
+import redis.clients.jedis.exceptions.JedisDataException;
+import redis.clients.jedis.exceptions.JedisException;
+import redis.clients.jedis.exceptions.JedisNoScriptException;
+
+/** Ends claims with {@code release.lua}, which also passes the lock to the next waiter. Thread-safe. */
+final class Release {
+    private static final Logger LOG = System.getLogger(Release.class.getName());
+
+    /** How long an acquire may be on its way: as long as networks keep things, and the marks of release.lua stay. */
+    private static final long ON_ITS_WAY = TimeUnit.MINUTES.toNanos(10);
+
+    private final AtomicBoolean toldOfSilence = new AtomicBoolean();
+
+    /**
+     * Owners who stood in line when a question of theirs remained without an answer, until that must have arrived: they may have
+     * the lock, and it would take the lock again after their release.
+     */
+    private final Map<String, Long> unanswered = new ConcurrentHashMap<>();
+
+    private final Settings settings;
+    private final Connections connections;
+    private final Contention contention;
+
+    Release(Settings settings, Connections connections, Contention contention) {
+        this.settings = settings;
+        this.connections = connections;
+        this.contention = contention;
+    }
+
+    boolean release(Claim claim) {
+        StoredLayout keys = settings.keys(claim.name());
+        Object answer = connections.callUninterruptibly(
+                settings, "release " + keys, keys, (link, wait) -> send(link, wait, keys, claim.owner()));
+        if (!unanswered.isEmpty()) {
+            unanswered.remove(claim.owner());
+        }
+        return onReply(keys, answer);
+    }
+
+    /**
+     * Out of the line, or with what he has been given there. Whoever called releases, too, but perhaps not before a release gives
+     * him the lock, and never after a close.
+     *
+     * @return whether nothing is left of him
+     */
+    boolean tryRelease(Claim claim) {
+        try {
+            boolean unused = release(claim);
+            return true;
+        } catch (LockStoreException e) {
+            LOG.log(Level.DEBUG, "release of an acquire that nobody waits for any more", e);
+            return false;
+        }
+    }
+
+    /** Over the connection of the acquire. If that fails it is the caller's: it releases after every exception. */
+    void giveBack(Link link, Deadline wait, StoredLayout keys, Claim claim) {
+        try {
+            Object unused = send(link, wait, keys, claim.owner());
+        } catch (JedisException e) {
+            LOG.log(Level.DEBUG, "release of an acquire that nobody waits for any more", e);
+        }
+    }
+
+    /**
+     * Redis writes first to whom it had something to say last. Where others wait it has to answer us something before, so that
+     * who is given the lock hears of it before we do, and before we ask for the next.
+     *
+     * @return a number, or text: what the script says
+     */
+    Object send(Link link, Deadline wait, StoredLayout keys, String owner) {
+        List<String> names = releaseKeys(keys, owner);
+        List<String> words = releaseWords(keys, owner);
+        Object told = null;
+        if (contention.othersWait(keys)) {
+            CommandArguments something = new CommandArguments(Protocol.Command.TIME);
+            told = link.exchange(wait, List.of(something, Script.RELEASE.run(names, words)))
+                    .get(1);
+        }
+        if (told == null || told instanceof JedisNoScriptException) {
+            told = link.run(wait, Script.RELEASE, names, words);
+        }
+        if (told instanceof JedisDataException e) {
+            throw e;
+        }
+        return told instanceof byte[] ? told : (Long) told;
+    }
+
+    boolean onReply(StoredLayout keys, Object answer) {
+        if (answer instanceof byte[] error) {
+            tellOfSilence(Replies.text(error));
+            return true;
+        }
+        long ended = (Long) answer;
+        contention.noteWhoWaits(keys, ended);
+        return ended != 0;
+    }
+
+    void noteUnanswered(String owner) {
+        long now = System.nanoTime();
+        if (unanswered.size() > 64) {
+            unanswered.values().removeIf(until -> until - now < 0);
+        }
+        unanswered.put(owner, now + ON_ITS_WAY);
+    }
+
+    /** The release as one command of a pipeline. */
+    CommandArguments request(StoredLayout keys, String owner) {
+        return Script.RELEASE.run(releaseKeys(keys, owner), releaseWords(keys, owner));
+    }
+
+    private static List<String> releaseKeys(StoredLayout keys, String owner) {
+        return List.of(keys.lock(), keys.released(owner), keys.fence());
+    }
+
+    private List<String> releaseWords(StoredLayout keys, String owner) {
+        return !unanswered.isEmpty() && unanswered.containsKey(owner)
+                ? List.of(owner, keys.channel(), "late")
+                : List.of(owner, keys.channel());
+    }
+
+    private void tellOfSilence(String error) {
+        if (!toldOfSilence.getAndSet(true)) {
+            LOG.log(
+                    Level.WARNING,
+                    settings.store() + ": locks are released, but waiters cannot be told of it (" + error
+                            + "); they ask again when the lease would have ended. Let the user publish to "
+                            + settings.prefix() + ":*");
+        }
+    }
+}

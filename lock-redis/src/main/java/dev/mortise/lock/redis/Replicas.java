@@ -1,0 +1,74 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.concurrent.TimeUnit;
+import redis.clients.jedis.CommandArguments;
+import redis.clients.jedis.Protocol;
+import redis.clients.jedis.exceptions.JedisDataException;
+import redis.clients.jedis.exceptions.JedisException;
+
+/** Implements option {@code replicas}: a grant or renewal counts only after enough replicas acknowledge it. */
+final class Replicas {
+    private static final Logger LOG = System.getLogger(Replicas.class.getName());
+
+    private final Settings settings;
+    private final Release release;
+
+    Replicas(Settings settings, Release release) {
+        this.settings = settings;
+        this.release = release;
+    }
+
+    /** Whether the preceding writes on this connection reached enough replicas in time. */
+    boolean acknowledged(Link link, Deadline wait) {
+        return settings.replicas() == 0 || waitForReplicas(link, wait) >= settings.replicas();
+    }
+
+    /** Releases a new grant and throws, unless enough replicas acknowledge it. */
+    void require(Link link, Deadline wait, StoredLayout keys, Claim claim, String what) throws StoreFailure {
+        if (settings.replicas() == 0) {
+            return;
+        }
+        long acknowledged = 0;
+        JedisDataException error = null;
+        try {
+            acknowledged = waitForReplicas(link, wait);
+            if (acknowledged >= settings.replicas()) {
+                return;
+            }
+        } catch (JedisDataException e) {
+            error = e; // Not of the grant: that has been made.
+        }
+        boolean undone = false;
+        try {
+            Object unused = release.send(link, wait, keys, claim.owner());
+            undone = true;
+        } catch (JedisException e) {
+            LOG.log(Level.DEBUG, "release of a grant with too few replicas", e);
+        }
+        throw new StoreFailure(
+                acknowledged + " of " + settings.replicas() + " replicas acknowledged " + what + " in time, which "
+                        + (undone ? "was given back" : "is being given back")
+                        + (error == null ? "" : ": " + error.getMessage()),
+                error == null
+                        ? "see why the replicas lag or are gone, or ask for fewer (replicas)"
+                        : "let the user WAIT, or do not ask for replicas",
+                !undone,
+                error);
+    }
+
+    /** Half of the time that is left is for giving back. */
+    private long waitForReplicas(Link link, Deadline wait) {
+        long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
+        Object answer = link.exchange(
+                wait,
+                new CommandArguments(Protocol.Command.WAIT)
+                        .add(settings.replicas())
+                        .add(millis));
+        return (Long) answer;
+    }
+}

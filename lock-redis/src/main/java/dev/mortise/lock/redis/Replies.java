@@ -1,0 +1,36 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+
+/** Decodes the replies of the Lua scripts. */
+final class Replies {
+    private Replies() {}
+
+    static long token(Object answer, String tried) throws StoreFailure {
+        if (answer instanceof byte[] text) {
+            return Long.parseLong(text(text));
+        }
+        String what = answer instanceof List<?> list && !list.isEmpty() ? text(list.get(0)) : "";
+        throw switch (what) {
+            case "released" -> StoreFailure.alreadyReleased();
+            case "format" -> otherFormat(text(((List<?>) answer).get(1)));
+            default -> new StoreFailure("an answer without sense to " + tried, "see what answers there", true, null);
+        };
+    }
+
+    static StoreFailure otherFormat(String value) {
+        String shown = Claim.printable(value.length() > 20 ? value.substring(0, 20) + "..." : value);
+        return new StoreFailure(
+                "what is stored for this name is not of format 1, the only one that this client knows: " + shown,
+                "let all users of this store have the same version of Mortise, or choose another prefix",
+                false,
+                null);
+    }
+
+    static String text(Object bytes) {
+        return bytes instanceof byte[] b ? new String(b, StandardCharsets.UTF_8) : String.valueOf(bytes);
+    }
+}
