@@ -67,7 +67,7 @@ final class ClientWire implements Wire {
                     .whenComplete((list, failure) -> {
                         if (list != null) {
                             result.complete(list);
-                        } else if (failure != null && Protocol.cause(failure) instanceof RedisNoScriptException) {
+                        } else if (failure != null && Failures.cause(failure) instanceof RedisNoScriptException) {
                             result.completeExceptionally(new NoScript());
                         } else {
                             result.completeExceptionally(new Silence(

@@ -236,7 +236,7 @@ final class Link implements Wire {
             return reason(failure);
         }
         StoreFailure diagnosis = tls.diagnose(name, failure);
-        if (diagnosis == null && !connected && Protocol.cause(failure) instanceof Silence) {
+        if (diagnosis == null && !connected && Failures.cause(failure) instanceof Silence) {
             diagnosis = tls.clientRejected(name, null);
         }
         return diagnosis == null ? reason(failure) : diagnosis.describe();
@@ -400,7 +400,7 @@ final class Link implements Wire {
 
     /** What went wrong, without the command, which may hold a password. */
     static String reason(Throwable failure) {
-        Throwable cause = Protocol.cause(failure);
+        Throwable cause = Failures.cause(failure);
         String text = cause.getMessage();
         if (text == null) {
             return cause.getClass().getSimpleName();

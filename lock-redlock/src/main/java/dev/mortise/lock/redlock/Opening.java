@@ -2,7 +2,6 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.TlsOptions;
-import dev.mortise.lock.redlock.Node.Silence;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
@@ -11,12 +10,9 @@ import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
-import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -27,8 +23,6 @@ import java.util.function.LongFunction;
 final class Opening {
     static final String PLAIN = "redlock";
     static final String TLS = "redlocks";
-
-    private static final int PROBES = 3;
     private static final int PORT = 6379;
     private static final int FEWEST = 3;
     private static final int MOST = 9;
@@ -51,8 +45,8 @@ final class Opening {
     private final Terms terms;
     private final boolean termsGiven;
     private final BackendContext context;
-    private final Set<String> versions = new HashSet<>();
-    private final Protocol.Alarm alarm;
+    private final Probe probe;
+    private final Alarm alarm;
 
     /** Makes the ways to the servers; the argument is the node timeout in nanoseconds. */
     private final LongFunction<List<Wire>> wires;
@@ -64,13 +58,14 @@ final class Opening {
             Terms terms,
             boolean termsGiven,
             BackendContext context,
-            Protocol.Alarm alarm,
+            Alarm alarm,
             LongFunction<List<Wire>> wires,
             Runnable onClose) {
         this.store = store;
         this.terms = terms;
         this.termsGiven = termsGiven;
         this.context = context;
+        this.probe = new Probe(store, context);
         this.alarm = alarm;
         this.wires = wires;
         this.onClose = onClose;
@@ -99,7 +94,7 @@ final class Opening {
         boolean given =
                 uri.options().containsKey(ATTEMPT.name()) || uri.options().containsKey(LONGEST.name());
         TlsOptions tls = TlsOptions.read(uri, uri.scheme().equals(TLS), TLS + "://");
-        Connector connector = new Connector();
+        Connections connector = new Connections();
         return new Opening(
                 uri.toString(),
                 terms,
@@ -161,7 +156,7 @@ final class Opening {
     LockBackend open() {
         return opened("open", (protocol, close) -> {
             await("open", protocol.start(), terms.longestMillis() * 3 + 10_000);
-            return new RedlockBackend(store, versions, protocol, context, close);
+            return new RedlockBackend(store, probe.versions(), protocol, context, close);
         });
     }
 
@@ -200,7 +195,7 @@ final class Opening {
         };
         boolean done = false;
         try {
-            probe(tried, nodes);
+            probe.run(tried, nodes);
             System.Logger logger = System.getLogger("dev.mortise.lock.redlock");
             Protocol protocol = new Protocol(
                     nodes,
@@ -226,93 +221,6 @@ final class Opening {
         return now.getEpochSecond() * 1_000_000 + now.getNano() / 1000;
     }
 
-    /** Looks at each server once. A minority may be down; what is no independent, fit master is refused. */
-    private void probe(String tried, List<RedisNode> nodes) {
-        // A JVM that has just begun can be too slow for the node timeout.
-        for (int tries = 1; !probe(tried, nodes, tries == PROBES); tries++) {
-            System.getLogger("dev.mortise.lock.redlock").log(System.Logger.Level.DEBUG, store + ": asked once more");
-        }
-    }
-
-    private boolean probe(String tried, List<RedisNode> nodes, boolean last) {
-        List<CompletableFuture<Map<String, String>>> asked = new ArrayList<>();
-        nodes.forEach(node -> asked.add(node.info()));
-        StringJoiner silent = new StringJoiner("; ");
-        int answers = 0;
-        for (int i = 0; i < nodes.size(); i++) {
-            String name = nodes.get(i).name();
-            try {
-                check(name, asked.get(i).get(5 * TimeUnit.NANOSECONDS.toMillis(nanosOfCall()), TimeUnit.MILLISECONDS));
-                answers++;
-            } catch (ExecutionException e) {
-                Throwable cause = Protocol.cause(e.getCause() == null ? e : e.getCause());
-                String why = cause instanceof Silence ? String.valueOf(cause.getMessage()) : cause.toString();
-                if (why.startsWith("is the same server as")) {
-                    throw refuse(name + " " + why, "name independent servers");
-                }
-                silent.add(name + ": " + why);
-            } catch (TimeoutException e) {
-                silent.add(name + ": no answer");
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                throw refuse(tried + ": interrupted", "try again");
-            }
-        }
-        if (answers < nodes.size() / 2 + 1) {
-            if (!last) {
-                return false;
-            }
-            throw new LockStoreException(
-                    store,
-                    tried + ": " + answers + " of " + nodes.size() + " servers answered, no majority (" + silent + ")",
-                    "check that the servers run and can be reached, and user and password",
-                    false,
-                    null);
-        }
-        if (answers < nodes.size()) {
-            System.getLogger("dev.mortise.lock.redlock")
-                    .log(System.Logger.Level.WARNING, store + ": goes on without a minority (" + silent + ")");
-        }
-        return true;
-    }
-
-    private long nanosOfCall() {
-        return Math.min(context.callTimeout().toNanos(), Duration.ofMinutes(1).toNanos());
-    }
-
-    private void check(String name, Map<String, String> info) {
-        String role = info.getOrDefault("role", "master");
-        if (!role.equals("master")) {
-            throw refuse(
-                    name + " is a " + role + ", not a master",
-                    "name masters only; a replica that takes over would not know what its master has promised");
-        }
-        String version = info.getOrDefault("redis_version", "0");
-        String[] parts = version.split("\\.", -1);
-        int major = number(parts, 0);
-        if (major < 6 || (major == 6 && number(parts, 1) < 2)) {
-            throw refuse(name + " has version " + version, "use Redis 6.2 or later");
-        }
-        versions.add(info.containsKey("valkey_version") ? "Valkey " + info.get("valkey_version") : "Redis " + version);
-        if ("1".equals(info.get("cluster_enabled"))) {
-            throw refuse(name + " is part of a cluster", "name independent servers, which are in no cluster");
-        }
-        String policy = info.getOrDefault("maxmemory_policy", "noeviction");
-        if (!policy.equals("noeviction")) {
-            throw refuse(
-                    name + " has maxmemory-policy " + policy + ", by which it may forget locks",
-                    "set it to noeviction, or use a server of its own for locks");
-        }
-    }
-
-    private static int number(String[] parts, int at) {
-        try {
-            return at < parts.length ? Integer.parseInt(parts[at]) : 0;
-        } catch (NumberFormatException e) {
-            return 0;
-        }
-    }
-
     private LockStoreException refuse(String what, String advice) {
         return new LockStoreException(store, what, advice, false, null);
     }
@@ -321,7 +229,7 @@ final class Opening {
         try {
             return future.get(millis, TimeUnit.MILLISECONDS);
         } catch (ExecutionException e) {
-            throw RedlockBackend.failure(store, tried, Protocol.cause(e.getCause() == null ? e : e.getCause()));
+            throw RedlockBackend.failure(store, tried, Failures.cause(e.getCause() == null ? e : e.getCause()));
         } catch (TimeoutException e) {
             throw refuse(tried + ": not ready after " + millis + " ms", "try again, and look at the servers");
         } catch (InterruptedException e) {

@@ -226,7 +226,7 @@ final class RedisNode implements Node {
                 .whenComplete((answer, failure) -> {
                     if (answer != null) {
                         read(answer, arguments.get(0), reader, result);
-                    } else if (failure != null && Protocol.cause(failure) instanceof Wire.NoScript) {
+                    } else if (failure != null && Failures.cause(failure) instanceof Wire.NoScript) {
                         if (whole) {
                             result.completeExceptionally(new Silence("does not take scripts", false, null));
                         } else if (!wanted.still()) {
@@ -238,7 +238,7 @@ final class RedisNode implements Node {
                         }
                     } else {
                         result.completeExceptionally(
-                                failure == null ? new Silence("an empty answer", true, null) : Protocol.cause(failure));
+                                failure == null ? new Silence("an empty answer", true, null) : Failures.cause(failure));
                     }
                 });
     }

@@ -5,9 +5,7 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Kept;
-import dev.mortise.lock.redlock.Protocol.Acquisition;
-import dev.mortise.lock.redlock.Protocol.Outcome;
-import dev.mortise.lock.redlock.Protocol.State;
+import dev.mortise.lock.redlock.RenewalBatch.State;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -134,7 +132,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
                 protocol.acquire(claim.name(), claim.owner(), lease, nanos(context.callTimeout()) / 2);
         Outcome outcome;
         try {
-            outcome = acquisition.outcome.get(nanos(context.callTimeout()), TimeUnit.NANOSECONDS);
+            outcome = acquisition.outcome().get(nanos(context.callTimeout()), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
             undo(acquisition, claim);
             throw e;
@@ -163,7 +161,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     private void undo(Acquisition acquisition, Claim claim) {
         acquisition.abandon();
         CompletableFuture<?> undone = acquisition
-                .outcome
+                .outcome()
                 .handle((outcome, failure) -> outcome)
                 .thenCompose(outcome -> outcome instanceof Outcome.Granted
                         ? protocol.release(claim.name(), claim.owner()).thenApply(x -> outcome)
@@ -190,9 +188,9 @@ final class RedlockBackend implements LockBackend, ServerVersions {
             Grant grant = asked.get(i);
             long lease = grant.lease().toMillis();
             kept.add(new Kept(grant.name(), grant.owner(), grant.token(), lease));
-            deadlines[i] = grant.since() + lease * 1_000_000 - Protocol.margin(lease);
+            deadlines[i] = grant.since() + lease * 1_000_000 - Quorum.margin(lease);
         }
-        Protocol.Renewal renewal = await(tried, protocol.renew(kept, deadlines));
+        RenewalBatch.Result renewal = await(tried, protocol.renew(kept, deadlines));
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         for (int i = 0; i < deadlines.length; i++) {
@@ -251,7 +249,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     }
 
     private LockStoreException failure(String tried, ExecutionException e) {
-        return failure(store, tried, Protocol.cause(e.getCause() == null ? e : e.getCause()));
+        return failure(store, tried, Failures.cause(e.getCause() == null ? e : e.getCause()));
     }
 
     static LockStoreException failure(String store, String tried, Throwable cause) {

@@ -68,7 +68,7 @@ public final class RedlockLocks {
                 Opening.ATTEMPT.parse(options.getOrDefault(Opening.ATTEMPT.name(), Opening.ATTEMPT.fallback()));
         Duration longest =
                 Opening.LONGEST.parse(options.getOrDefault(Opening.LONGEST.name(), Opening.LONGEST.fallback()));
-        Connector timer = new Connector();
+        Connections timer = new Connections();
         return new Opening(
                         store.toString(),
                         Opening.terms(attempt, longest),

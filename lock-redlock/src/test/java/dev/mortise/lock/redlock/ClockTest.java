@@ -12,7 +12,6 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Terms;
-import dev.mortise.lock.redlock.Protocol.Outcome;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -152,7 +151,7 @@ class ClockTest {
 
     /** The client's half with a wall clock of its own. */
     private static final class Client implements AutoCloseable {
-        final Connector connector = new Connector();
+        final Connections connector = new Connections();
         final Protocol protocol;
 
         Client(Deployment deployment, LongSupplier wallMicros) {
@@ -175,7 +174,7 @@ class ClockTest {
 
         Outcome acquire(String name, String owner) throws Exception {
             return protocol.acquire(name, owner, 30_000, 15_000_000_000L)
-                    .outcome
+                    .outcome()
                     .get(60, TimeUnit.SECONDS);
         }
 
@@ -270,7 +269,7 @@ class ClockTest {
                     long token = ((Outcome.Granted) outcome).token();
                     assertThat(token).isGreaterThan(last);
                     // A clock that is years ahead does not take the tokens with it.
-                    assertThat(token).isLessThan(wall() + 3 * Protocol.AHEAD_MICROS);
+                    assertThat(token).isLessThan(wall() + 3 * TokenSource.AHEAD_MICROS);
                     last = token;
                     assertThat(clients[who].protocol.release("x", "o" + i).get(60, TimeUnit.SECONDS))
                             .isTrue();
@@ -319,7 +318,7 @@ class ClockTest {
                 line -> {});
         try {
             return protocol.acquire("x", "o", 30_000, Duration.ofMillis(500).toNanos())
-                    .outcome
+                    .outcome()
                     .get(20, TimeUnit.SECONDS);
         } finally {
             protocol.close();

@@ -65,7 +65,7 @@ final class FiveServers implements Store, Faults {
     }
 
     private LockBackend mistaken(Duration callTimeout) {
-        Connector connector = new Connector();
+        Connections connector = new Connections();
         RedisNode.Twins twins = new RedisNode.Twins();
         long timeout = callTimeout.toNanos() / 4;
         List<Node> nodes = deployment.proxies.stream()
@@ -88,7 +88,7 @@ final class FiveServers implements Store, Faults {
     /** A fresh claim comes to the last two servers a moment later: evicted in between, it would come back there. */
     @Override
     public void evict(String name) {
-        long end = System.nanoTime() + 20 * Protocol.MOMENT;
+        long end = System.nanoTime() + 20 * Widening.MOMENT;
         while (deployment.isSomewhere(name) && !deployment.isEverywhere(name) && System.nanoTime() < end) {
             Thread.onSpinWait();
         }

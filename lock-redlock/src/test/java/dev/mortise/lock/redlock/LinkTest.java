@@ -24,7 +24,7 @@ class LinkTest {
     @Test
     void reconnectsWhenANewConnectionBreaksUnderQueuedCalls() throws Exception {
         try (ServerSocket server = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
-                Connector connector = new Connector()) {
+                Connections connector = new Connections()) {
             server.setSoTimeout(60_000);
             Link link = connector.link(
                     "127.0.0.1", server.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(1));

@@ -205,7 +205,7 @@ final class ModelServer {
         if (stale && mutant != Mutant.M02_FENCE_NOT_CHECKED) {
             return Vote.of(Answer.STALE, fence);
         }
-        if (p.token() > Math.max(data.high + STEP, now + p.aheadMicros()) || p.token() >= Protocol.TOKENS_END) {
+        if (p.token() > Math.max(data.high + STEP, now + p.aheadMicros()) || p.token() >= TokenSource.TOKENS_END) {
             return Vote.of(Answer.TOO_FAR, fence);
         }
         long until = mutant == Mutant.M35_LEASE_NOT_SET ? Long.MAX_VALUE / 2 : now / 1000 + p.leaseMillis();

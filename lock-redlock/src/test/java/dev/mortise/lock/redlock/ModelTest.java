@@ -92,7 +92,7 @@ class ModelTest {
                     token = switch (random.nextInt(12)) {
                         case 0 -> base + DAY + DAY / 2;
                         case 1 -> base - DAY;
-                        case 2 -> Protocol.TOKENS_END + random.nextInt(3);
+                        case 2 -> TokenSource.TOKENS_END + random.nextInt(3);
                         default -> token;
                     };
                     Proposal proposal = new Proposal(

@@ -8,8 +8,7 @@ import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Terms;
-import dev.mortise.lock.redlock.Protocol.Outcome;
-import dev.mortise.lock.redlock.Protocol.State;
+import dev.mortise.lock.redlock.RenewalBatch.State;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -67,7 +66,7 @@ class NarrowTest {
 
     /** A client for which a moment lasts until the test ends it. */
     private static final class Client implements AutoCloseable {
-        private final Connector connector = new Connector();
+        private final Connections connector = new Connections();
         private final Queue<Runnable> moments = new ConcurrentLinkedQueue<>();
         private final AtomicLong ahead = new AtomicLong();
         final List<Node> nodes = new ArrayList<>();
@@ -82,7 +81,7 @@ class NarrowTest {
             if (theOtherWayRound) {
                 Collections.reverse(listed);
             }
-            Protocol.Alarm alarm = connector.alarm();
+            Alarm alarm = connector.alarm();
             protocol = new Protocol(
                     listed,
                     TERMS,
@@ -90,7 +89,7 @@ class NarrowTest {
                     () -> System.nanoTime() + ahead.get(),
                     () -> System.currentTimeMillis() * 1000,
                     (nanos, work) -> {
-                        if (nanos > Protocol.MOMENT) {
+                        if (nanos > Widening.MOMENT) {
                             return alarm.after(nanos, work);
                         }
                         moments.add(work);
@@ -102,14 +101,15 @@ class NarrowTest {
         }
 
         void momentEnds() {
-            ahead.addAndGet(Protocol.MOMENT);
+            ahead.addAndGet(Widening.MOMENT);
             for (Runnable work = moments.poll(); work != null; work = moments.poll()) {
                 work.run();
             }
         }
 
         Outcome acquire(String name, String owner) {
-            return get(protocol.acquire(name, owner, LEASE, TimeUnit.SECONDS.toNanos(30)).outcome);
+            return get(protocol.acquire(name, owner, LEASE, TimeUnit.SECONDS.toNanos(30))
+                    .outcome());
         }
 
         long granted(String name, String owner) {
@@ -230,7 +230,9 @@ class NarrowTest {
         int frozen = holding(name).get(1);
         five.servers.get(frozen).signal("STOP");
         assertThat(client.release(name, "a")).isTrue();
-        var second = client.protocol.acquire(name, "b", LEASE, TimeUnit.SECONDS.toNanos(30)).outcome;
+        var second = client.protocol
+                .acquire(name, "b", LEASE, TimeUnit.SECONDS.toNanos(30))
+                .outcome();
         await().until(() -> {
             client.momentEnds();
             return second.isDone();
@@ -307,7 +309,7 @@ class NarrowTest {
         long token = client.granted(name, "a");
         List<Integer> others =
                 Stream.of(0, 1, 2, 3, 4).filter(i -> !has(i, name)).toList();
-        Proposal loser = new Proposal(name, "loser", token + 1, LEASE, false, 2 * Protocol.AHEAD_MICROS, TERMS);
+        Proposal loser = new Proposal(name, "loser", token + 1, LEASE, false, 2 * TokenSource.AHEAD_MICROS, TERMS);
         for (int other : others) {
             assertThat(get(client.nodes.get(other).propose(loser)).answer()).isEqualTo(Answer.OK);
         }

@@ -84,7 +84,7 @@ class OpeningTest {
     @Test
     void connectionsThatAreTakenAndResetAreNoAnswer() throws Exception {
         try (ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
-                Connector connector = new Connector()) {
+                Connections connector = new Connections()) {
             Thread server = new Thread(() -> {
                 while (!door.isClosed()) {
                     try (Socket client = door.accept()) {

@@ -10,8 +10,7 @@ import dev.mortise.lock.redlock.Node.Renewed;
 import dev.mortise.lock.redlock.Node.Silence;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.redlock.Node.Vote;
-import dev.mortise.lock.redlock.Protocol.Outcome;
-import dev.mortise.lock.redlock.Protocol.State;
+import dev.mortise.lock.redlock.RenewalBatch.State;
 import dev.mortise.lock.redlock.SimulatedScenario.Kind;
 import dev.mortise.lock.redlock.SimulatedScenario.Step;
 import java.util.ArrayList;
@@ -146,7 +145,7 @@ final class Simulation {
         private long doubledAfter;
         private boolean writing;
         private final Claim[] holds = new Claim[2];
-        private final Protocol.Acquisition[] attempts = new Protocol.Acquisition[2];
+        private final Acquisition[] attempts = new Acquisition[2];
         private final String[] attemptOwners = new String[2];
 
         /** Owners of attempts without an outcome, which are yet to be released. */
@@ -178,7 +177,7 @@ final class Simulation {
                     this::wall,
                     (nanos, work) -> {
                         long wait = nanos;
-                        if (nanos == TERMS.attemptMillis() * 1_000_000 + Protocol.margin(400)) {
+                        if (nanos == TERMS.attemptMillis() * 1_000_000 + Quorum.margin(400)) {
                             if (mutant == Mutant.M36_JOIN_WITHOUT_WAIT) {
                                 wait = 0;
                             } else if (mutant == Mutant.M43_WAIT_FROM_AN_OLDER_MARK) {
@@ -466,7 +465,7 @@ final class Simulation {
             if (mutant == Mutant.M01_TOKENS_COUNTED_TOGETHER && p.again() && c.counts.containsKey(p.owner() + node)) {
                 return CompletableFuture.completedFuture(Vote.of(Answer.OK, p.token()));
             }
-            long token = mutant == Mutant.M40_CLOCK_PROPOSED_AGAIN && p.aheadMicros() > Protocol.AHEAD_MICROS
+            long token = mutant == Mutant.M40_CLOCK_PROPOSED_AGAIN && p.aheadMicros() > TokenSource.AHEAD_MICROS
                     ? Math.max(p.token(), c.wall())
                     : p.token();
             Terms terms = mutant == Mutant.M27_NO_ATTEMPT_CAP ? TERMS : p.terms();
@@ -597,7 +596,7 @@ final class Simulation {
 
         @Override
         public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, boolean atOnce) {
-            boolean begins = floor > BEGIN + Protocol.AHEAD_MICROS / 2;
+            boolean begins = floor > BEGIN + TokenSource.AHEAD_MICROS / 2;
             long its = mutant == Mutant.M24_INIT_WITHOUT_FLOOR && begins ? 1 : floor;
             boolean now = atOnce || mutant == Mutant.M25_JOIN_VOTES_AT_ONCE;
             return send(
@@ -629,9 +628,9 @@ final class Simulation {
         long asked = now;
         log(() -> "c" + c.id + ": acquire " + nameOf(name) + " " + owner);
         c.attemptOwners[name] = owner;
-        Protocol.Acquisition attempt = c.protocol.acquire(nameOf(name), owner, leaseMillis, 60_000_000_000L);
+        Acquisition attempt = c.protocol.acquire(nameOf(name), owner, leaseMillis, 60_000_000_000L);
         c.attempts[name] = attempt;
-        CompletableFuture<Outcome> unused = attempt.outcome.whenComplete((outcome, failure) -> {
+        CompletableFuture<Outcome> unused = attempt.outcome().whenComplete((outcome, failure) -> {
             c.attempts[name] = null;
             c.attemptOwners[name] = null;
             if (outcome instanceof Outcome.Granted granted) {
@@ -666,14 +665,14 @@ final class Simulation {
                 }
             }
         });
-        if (attempt.outcome.isDone()) {
+        if (attempt.outcome().isDone()) {
             c.attempts[name] = null;
         }
     }
 
     /** From when on the holder no longer counts on it. */
     private void counted(Client c, Claim claim, long since) {
-        claim.untilTicker = since + claim.leaseMillis * 1_000_000 - Protocol.margin(claim.leaseMillis);
+        claim.untilTicker = since + claim.leaseMillis * 1_000_000 - Quorum.margin(claim.leaseMillis);
         claim.until = c.when(claim.untilTicker);
         int process = c.process;
         long until = claim.until;
@@ -750,7 +749,7 @@ final class Simulation {
         log(() -> "c" + c.id + ": renew " + kept.size());
         long[] deadlines =
                 renewed.stream().mapToLong(claim -> claim.untilTicker).toArray();
-        CompletableFuture<Protocol.Renewal> unused = c.protocol
+        CompletableFuture<RenewalBatch.Result> unused = c.protocol
                 .renew(kept, deadlines)
                 .whenComplete((renewal, failure) -> {
                     for (int i = 0; renewal != null && i < kept.size(); i++) {

@@ -16,7 +16,7 @@ import org.redisson.client.RedisClientConfig;
 import org.redisson.misc.RedisURI;
 
 /** What all connections of one client share: one thread that reads and writes, and one timer. */
-final class Connector implements AutoCloseable {
+final class Connections implements AutoCloseable {
     /** How exact limits are. Each tick wakes the timer's thread. */
     private static final long TICK_MILLIS = 10;
 
@@ -32,7 +32,7 @@ final class Connector implements AutoCloseable {
     }
 
     /** Alarms for the protocol. They run on the timer's thread: they must be short, and are. */
-    Protocol.Alarm alarm() {
+    Alarm alarm() {
         return (nanos, work) -> {
             try {
                 io.netty.util.Timeout timeout = timer.newTimeout(t -> work.run(), nanos, TimeUnit.NANOSECONDS);

@@ -1,0 +1,117 @@
+package dev.mortise.lock.redlock;
+
+import static dev.mortise.lock.redlock.Quorum.MILLI;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * Sends a release to one server, and retries until the server acknowledges it or the key must have expired.
+ * Thread-safe.
+ */
+final class PendingReleases {
+    /** At most so many for each server; those that are dropped end by themselves. */
+    private static final int MAX_PENDING = 1000;
+
+    private static final long FIRST_PAUSE = 5 * MILLI;
+    private static final long LONGEST_PAUSE = 1000 * MILLI;
+
+    private final List<Backlog> backlogs = new ArrayList<>();
+    private final Quorum quorum;
+
+    PendingReleases(Quorum quorum) {
+        this.quorum = quorum;
+        for (int i = 0; i < quorum.size(); i++) {
+            backlogs.add(new Backlog());
+        }
+    }
+
+    private record Pending(String name, String owner, long until) {}
+
+    /** Releases that a server did not acknowledge: its key would keep others out for a lease. Guarded by the enclosing object. */
+    private static final class Backlog {
+        private final Deque<Pending> pending = new ArrayDeque<>();
+        private boolean retrying;
+        private long pause = FIRST_PAUSE;
+    }
+
+    CompletableFuture<Boolean> releaseAt(int node, String name, String owner) {
+        CompletableFuture<Boolean> released = quorum.node(node).release(name, owner);
+        quorum.then(released, (answer, failure) -> {
+            if (answer == null) {
+                enqueue(node, name, owner);
+            }
+        });
+        return released;
+    }
+
+    private void enqueue(int node, String name, String owner) {
+        Backlog backlog = backlogs.get(node);
+        long until = quorum.now() + quorum.terms().longestMillis() * MILLI;
+        long pause;
+        synchronized (this) {
+            if (quorum.isClosed()) {
+                return;
+            }
+            if (backlog.pending.size() == MAX_PENDING) {
+                backlog.pending.removeFirst();
+            }
+            backlog.pending.addLast(new Pending(name, owner, until));
+            if (backlog.retrying) {
+                return;
+            }
+            backlog.retrying = true;
+            pause = backlog.pause;
+        }
+        Runnable unused = quorum.after(pause, () -> retry(node));
+    }
+
+    /** Sends the oldest again; the others when that is acknowledged, so that a server that is down is asked rarely. */
+    private void retry(int node) {
+        Backlog backlog = backlogs.get(node);
+        Pending first;
+        synchronized (this) {
+            long now = quorum.now();
+            backlog.pending.removeIf(o -> o.until() - now < 0);
+            first = quorum.isClosed() ? null : backlog.pending.peekFirst();
+            if (first == null) {
+                backlog.retrying = false;
+                backlog.pause = FIRST_PAUSE;
+                return;
+            }
+        }
+        Pending pending = first;
+        AtomicBoolean once = new AtomicBoolean();
+        Runnable late = quorum.after(2 * quorum.nodeTimeout(), () -> onRetried(node, pending, false, once));
+        quorum.then(quorum.node(node).release(pending.name(), pending.owner()), (answer, failure) -> {
+            late.run();
+            onRetried(node, pending, answer != null, once);
+        });
+    }
+
+    private void onRetried(int node, Pending pending, boolean acknowledged, AtomicBoolean once) {
+        if (!once.compareAndSet(false, true)) {
+            return;
+        }
+        Backlog backlog = backlogs.get(node);
+        long pause;
+        synchronized (this) {
+            if (acknowledged) {
+                backlog.pending.remove(pending);
+                backlog.pause = FIRST_PAUSE;
+            } else {
+                backlog.pause = Math.min(LONGEST_PAUSE, 2 * backlog.pause);
+            }
+            pause = backlog.pause;
+        }
+        if (acknowledged) {
+            retry(node);
+        } else {
+            Runnable unused = quorum.after(pause, () -> retry(node));
+        }
+    }
+}

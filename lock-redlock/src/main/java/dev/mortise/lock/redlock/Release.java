@@ -1,0 +1,56 @@
+package dev.mortise.lock.redlock;
+
+import dev.mortise.lock.internal.StoreFailure;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Removes a claim from every server that may have it. */
+final class Release {
+    private final Quorum quorum;
+    private final Widening widening;
+    private final PendingReleases pending;
+
+    Release(Quorum quorum, Widening widening, PendingReleases pending) {
+        this.quorum = quorum;
+        this.widening = widening;
+        this.pending = pending;
+    }
+
+    /**
+     * Removes this owner's key wherever it may be. Complete when a majority has none.
+     *
+     * @return whether a majority may have had it, and it was removed where there is an answer
+     */
+    CompletableFuture<Boolean> release(String name, String owner) {
+        CompletableFuture<Boolean> result = new CompletableFuture<>();
+        int[] asked = widening.beforeRelease(owner);
+        int never = asked == null ? 0 : Quorum.spared(asked);
+        int[] removed = new int[1];
+        int[] none = {never};
+        quorum.gather(asked, node -> pending.releaseAt(node, name, owner), new Quorum.Counting<Boolean>() {
+            @Override
+            public void on(int node, Boolean answer) {
+                (answer ? removed : none)[0]++;
+            }
+
+            @Override
+            public boolean decided() {
+                return removed[0] + never >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
+            }
+
+            @Override
+            public void end(int answers, @Nullable StoreFailure silence) {
+                if (silence != null) {
+                    result.completeExceptionally(silence);
+                } else {
+                    // A minority is silent: it may have been the rest of a majority.
+                    result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
+                }
+            }
+        });
+        if (asked != null) {
+            widening.look(asked);
+        }
+        return result;
+    }
+}

@@ -1,0 +1,67 @@
+package dev.mortise.lock.redlock;
+
+import java.util.function.LongSupplier;
+
+/** Chooses the tokens that this client proposes. Thread-safe. */
+final class TokenSource {
+    /** X: how far before a server's clock a token may be that a client took from its own wall clock. A day. */
+    static final long AHEAD_MICROS = 86_400_000_000L;
+
+    /** Beyond it a script's numbers, which are doubles, no longer tell neighbours apart. In the year 2255. */
+    static final long TOKENS_END = 1L << 53;
+
+    /** The largest token known to be in use, of any name. */
+    private long seen;
+
+    /** The largest of (a token known to be in use − the ticker when it was seen), in microseconds. */
+    private long pace = Long.MIN_VALUE;
+
+    /** A server found our wall clock too far ahead: from then on it is not used. */
+    private boolean wallRefused;
+
+    private final Quorum quorum;
+    private final LongSupplier wallMicros;
+
+    TokenSource(Quorum quorum, LongSupplier wallMicros) {
+        this.quorum = quorum;
+        this.wallMicros = wallMicros;
+    }
+
+    record Choice(long token, long aheadMicros) {}
+
+    /** A server told of a token. What is larger than it may be proposed. */
+    void see(long token) {
+        long now = quorum.now() / 1000;
+        synchronized (this) {
+            seen = Math.max(seen, token);
+            pace = Math.max(pace, token - now);
+        }
+    }
+
+    /**
+     * The first token to propose: the wall clock, unless tokens seen are ahead of it. Those move on at the speed of our
+     * ticker, so that a client with a slow clock keeps up with those who have fast ones, and proposes once.
+     *
+     * <p>Servers let tokens that descend from accepted ones be twice as far ahead as those from a wall clock: if both had
+     * the same limit, one server could accept what the others refuse.
+     */
+    Choice first() {
+        long now = quorum.now() / 1000;
+        long wall = wallMicros.getAsLong();
+        synchronized (this) {
+            long next = pace == Long.MIN_VALUE ? seen + 1 : Math.max(seen + 1, pace + now);
+            return wall > next && !wallRefused ? new Choice(wall, AHEAD_MICROS) : new Choice(next, 2 * AHEAD_MICROS);
+        }
+    }
+
+    /** The token after one was too far ahead: the next one, not the clock, which would be refused again and again. */
+    Choice next() {
+        synchronized (this) {
+            return new Choice(seen + 1, 2 * AHEAD_MICROS);
+        }
+    }
+
+    synchronized void distrustWallClock() {
+        wallRefused = true;
+    }
+}
