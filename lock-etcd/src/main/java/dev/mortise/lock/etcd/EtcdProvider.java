@@ -55,17 +55,17 @@ public final class EtcdProvider implements BackendProvider {
 
         boolean secure = uri.scheme().equals(SECURE);
         TlsOptions tls = TlsOptions.read(uri, secure, "etcds://");
-        List<GrpcWire.Address> addresses = uri.hosts().stream()
-                .map(host -> new GrpcWire.Address(host.name(), host.port().orElse(PORT)))
+        List<Connections.Address> addresses = uri.hosts().stream()
+                .map(host -> new Connections.Address(host.name(), host.port().orElse(PORT)))
                 .distinct()
                 .toList();
-        Wire wire = new GrpcWire(
+        Wire wire = new GrpcWire(new Connections(
                 uri.toString(),
                 addresses,
                 uri.user().orElse(null),
                 uri.password().orElse(null),
                 tls,
-                context.callTimeout());
+                context.callTimeout()));
         return new EtcdBackend(wire, prefix, context).opened();
     }
 }

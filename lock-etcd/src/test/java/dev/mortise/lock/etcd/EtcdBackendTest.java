@@ -842,21 +842,21 @@ class EtcdBackendTest {
 
     @Test
     void versionsBeforeTheRepairAreKnown() {
-        assertThat(GrpcWire.isFaulty(GrpcWire.version("3.4.23"))).isTrue();
-        assertThat(GrpcWire.isFaulty(GrpcWire.version("3.4.31"))).isFalse();
-        assertThat(GrpcWire.isFaulty(GrpcWire.version("3.5.12"))).isTrue();
-        assertThat(GrpcWire.isFaulty(GrpcWire.version("3.5.13"))).isFalse();
-        assertThat(GrpcWire.isFaulty(GrpcWire.version("3.6.0-rc.1"))).isFalse();
-        assertThat(GrpcWire.version("not one")).isNull();
+        assertThat(Probe.isFaulty(Probe.version("3.4.23"))).isTrue();
+        assertThat(Probe.isFaulty(Probe.version("3.4.31"))).isFalse();
+        assertThat(Probe.isFaulty(Probe.version("3.5.12"))).isTrue();
+        assertThat(Probe.isFaulty(Probe.version("3.5.13"))).isFalse();
+        assertThat(Probe.isFaulty(Probe.version("3.6.0-rc.1"))).isFalse();
+        assertThat(Probe.version("not one")).isNull();
     }
 
     /** What such a version does when a leader is stopped, and goes on, the kit shows. */
     @Test
     void aChangeOfLeaderIsPromisedForRepairedVersionsOnly() throws Exception {
-        int[] version = GrpcWire.version(store.server.version());
+        int[] version = Probe.version(store.server.version());
         try (EtcdBackend backend = direct()) {
             assertThat(backend.guarantees().exclusionSurvives().contains(StoreEvent.FAILOVER))
-                    .isEqualTo(!GrpcWire.isFaulty(version));
+                    .isEqualTo(!Probe.isFaulty(version));
             assertThat(backend.guarantees().tokensSurvive()).contains(StoreEvent.FAILOVER);
         }
         assertThat(EtcdBackend.GUARANTEES.exclusionSurvives()).contains(StoreEvent.FAILOVER);

@@ -125,7 +125,7 @@ class EtcdFaultTest {
      */
     @Test
     void theLeaderIsFrozenForLongerThanAnElection() throws Exception {
-        leasesMayEndEarly = GrpcWire.isFaulty(GrpcWire.version(cluster.member(0).version()));
+        leasesMayEndEarly = Probe.isFaulty(Probe.version(cluster.member(0).version()));
         load();
         EtcdServer leader = cluster.member(cluster.leader());
         leader.freeze();

@@ -123,9 +123,9 @@ final class EtcdStore implements Store {
     }
 
     /** Where clients connect to. */
-    List<GrpcWire.Address> addresses() {
+    List<Connections.Address> addresses() {
         return doors.stream()
-                .map(each -> new GrpcWire.Address("127.0.0.1", each.port()))
+                .map(each -> new Connections.Address("127.0.0.1", each.port()))
                 .toList();
     }
 

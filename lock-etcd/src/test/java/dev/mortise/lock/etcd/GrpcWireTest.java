@@ -19,9 +19,10 @@ class GrpcWireTest {
      */
     @Test
     void streamsThatEndAtOnceHoldNobodyUp() throws Exception {
-        List<GrpcWire.Address> nobody = List.of(
-                new GrpcWire.Address("127.0.0.1", Ports.free()), new GrpcWire.Address("127.0.0.1", Ports.free()));
-        GrpcWire wire = new GrpcWire("etcd://nobody", nobody, null, null, null, Duration.ofMillis(250));
+        List<Connections.Address> nobody = List.of(
+                new Connections.Address("127.0.0.1", Ports.free()), new Connections.Address("127.0.0.1", Ports.free()));
+        GrpcWire wire =
+                new GrpcWire(new Connections("etcd://nobody", nobody, null, null, null, Duration.ofMillis(250)));
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> all = new ArrayList<>();
         AtomicBoolean over = new AtomicBoolean();

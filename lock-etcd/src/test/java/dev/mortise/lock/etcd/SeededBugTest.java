@@ -39,7 +39,8 @@ class SeededBugTest {
         @Override
         public LockBackend connect(Duration callTimeout) {
             BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
-            Wire wire = new GrpcWire("etcd://mistaken", right.addresses(), null, null, null, callTimeout);
+            Wire wire =
+                    new GrpcWire(new Connections("etcd://mistaken", right.addresses(), null, null, null, callTimeout));
             LeasePool pool = new LeasePool(wire, context::nanoTime) {
                 @Override
                 boolean takesBack(Lease lease, boolean sure) {
