@@ -1,13 +1,12 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.zookeeper.Session.Reply;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.ACL;
@@ -30,7 +29,7 @@ final class RootNode {
      * @return fine, or that the session has ended
      * @throws StoreFailure if it is of another format, or the server refuses
      */
-    Reply ensure(Session session, long limit) throws StoreFailure, InterruptedException {
+    Reply ensure(Session session, Deadline limit) throws StoreFailure, InterruptedException {
         byte[] format = StoredLayout.FORMAT.getBytes(StandardCharsets.US_ASCII);
         while (true) {
             Reply root = answer(session.read(paths.root()), limit);
@@ -56,14 +55,14 @@ final class RootNode {
                 }
             }
             if (root.isToBeSentAgain()) {
-                session.awaitConnected(Math.min(Math.max(1, limit - System.nanoTime()), 100_000_000));
+                session.awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
             } else if (!root.isFine() && !root.is(Code.NODEEXISTS)) {
                 throw Failures.answered(root.code(), paths.root());
             }
         }
     }
 
-    private Reply make(Session session, byte[] format, long limit) throws StoreFailure, InterruptedException {
+    private Reply make(Session session, byte[] format, Deadline limit) throws StoreFailure, InterruptedException {
         for (int slash = chroot.indexOf('/', 1); !chroot.isEmpty(); slash = chroot.indexOf('/', slash + 1)) {
             String part = slash < 0 ? chroot : chroot.substring(0, slash);
             Reply there = answer(session.exists(part), limit);
@@ -89,14 +88,12 @@ final class RootNode {
         return text.length() > 40 ? text.substring(0, 40) + "..." : text;
     }
 
-    private static Reply answer(CompletableFuture<Reply> reply, long limit) throws StoreFailure, InterruptedException {
-        long left = limit - System.nanoTime();
+    private static Reply answer(CompletableFuture<Reply> reply, Deadline limit)
+            throws StoreFailure, InterruptedException {
         try {
-            return reply.get(Math.max(0, left), TimeUnit.NANOSECONDS);
+            return limit.get(reply);
         } catch (TimeoutException e) {
             throw Failures.silence("no answer in time");
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
         }
     }
 }

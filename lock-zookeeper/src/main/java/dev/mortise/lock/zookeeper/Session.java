@@ -79,8 +79,8 @@ final class Session implements Watcher {
 
     private static final byte[] NOTHING = {};
 
-    final long lease;
-    final Proof proof;
+    private final long lease;
+    private final Proof proof;
     private final Connector connector;
     private final Connector.Hosts hosts;
     private final LongSupplier ticker;
@@ -93,10 +93,10 @@ final class Session implements Watcher {
     private final CompletableFuture<Boolean> open = new CompletableFuture<>();
 
     /** Claims that live here, or may. */
-    final AtomicInteger users = new AtomicInteger();
+    private final AtomicInteger users = new AtomicInteger();
 
     /** When the keeper last wrote for those who wait here. */
-    volatile long lastBeat;
+    private volatile long lastBeat;
 
     private volatile CompletableFuture<Void> change = new CompletableFuture<>();
     private volatile boolean connected;
@@ -245,6 +245,40 @@ final class Session implements Watcher {
         return TimeUnit.MILLISECONDS.toNanos(handle.getSessionTimeout());
     }
 
+    long lease() {
+        return lease;
+    }
+
+    Proof proof() {
+        return proof;
+    }
+
+    /** The requested lease, cut to half of the session timeout that the servers granted. */
+    long grantedLease() {
+        return Math.min(lease, timeout() / 2);
+    }
+
+    void addUser() {
+        users.incrementAndGet();
+    }
+
+    void removeUser() {
+        users.decrementAndGet();
+    }
+
+    boolean isUnused() {
+        return users.get() == 0;
+    }
+
+    /** Writes to a waiter's node if no write has proved the session lately. Does not wait for the response. */
+    void keepAlive(String path, byte[] data, long now) {
+        // A slow response is no reason to write again on every tick.
+        if (now - lastWrite > grantedLease() / 3 && now - lastBeat > grantedLease() / 12) {
+            lastBeat = now;
+            Object unused = write(path, data);
+        }
+    }
+
     boolean isExpired() {
         return expired;
     }
@@ -263,10 +297,6 @@ final class Session implements Watcher {
 
     long lastAnswer() {
         return lastAnswer;
-    }
-
-    long lastWrite() {
-        return lastWrite;
     }
 
     long made() {

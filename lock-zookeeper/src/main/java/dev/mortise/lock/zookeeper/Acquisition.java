@@ -1,0 +1,85 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import java.time.Duration;
+
+/**
+ * Acquires a lock: creates the claim's node, waits until it is first, and starts over if the node is lost.
+ * Thread-safe.
+ */
+final class Acquisition {
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claims claims;
+    private final Numbers numbers;
+    private final Release release;
+
+    Acquisition(Settings settings, Sessions sessions, Claims claims, Numbers numbers, Release release) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.claims = claims;
+        this.numbers = numbers;
+        this.release = release;
+    }
+
+    Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+        long lease = settings.lease(claim);
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+
+        ClaimState state = claims.beginAcquire(claim);
+        boolean fine = false;
+
+        try {
+            Attempt attempt = run(state, lease, Deadline.after(patience));
+            fine = true;
+            return attempt;
+        } catch (StoreFailure e) {
+            throw settings.failed("acquire", claim.name(), e);
+        } finally {
+            claims.endAcquire(state, lease, fine);
+        }
+    }
+
+    private Attempt run(ClaimState state, long lease, Deadline end) throws StoreFailure, InterruptedException {
+        Deadline limit = Deadline.after(settings.callTimeout());
+        QueueEntry entry = new QueueEntry(settings, sessions, numbers, state, lease, limit);
+        QueueWait wait = new QueueWait(settings, sessions, claims, release, entry, end, limit);
+        boolean withdraw = true;
+        try {
+            Deadline until = limit;
+            int lost = 0;
+            boolean place = state.session() != null && entry.placeKept();
+            if (!place) {
+                entry.leave();
+            }
+            while (true) {
+                if (place || entry.takePlace(until)) {
+                    Attempt attempt = wait.run();
+                    if (attempt != null) {
+                        withdraw = false;
+                        return attempt;
+                    }
+                }
+                // It was removed, or has ended with its session: once more, and not for ever.
+                place = false;
+                entry.leave();
+                if (++lost > 20 || (limit.isOver() && end.isOver())) {
+                    throw Failures.silence("its place in the queue was lost again and again");
+                }
+                until = limit.isOver() ? end.plus(settings.callTimeout()).part(settings.callTimeout()) : limit;
+            }
+        } catch (StoreFailure e) {
+            withdraw = false;
+            throw e;
+        } finally {
+            if (withdraw) {
+                release.withdraw(state); // Interrupted. The caller releases as well.
+            }
+        }
+    }
+}

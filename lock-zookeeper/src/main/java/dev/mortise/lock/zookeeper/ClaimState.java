@@ -1,0 +1,289 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.apache.zookeeper.KeeperException.Code;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What this client knows about one of its claims. Guarded by its monitor, which callers also hold to order a request
+ * with a change of state.
+ */
+final class ClaimState {
+    private final Claim claim;
+    private final String container;
+    private final String prefix;
+
+    /** Where it lives, if anywhere; never another one once a node may have been made. */
+    private @Nullable Session session;
+
+    /** Its node; null if none was made, or nobody told. */
+    private @Nullable String path;
+
+    private long token;
+    private boolean granted;
+
+    /** What the number of the next claim will say, once this one is removed; null if nothing. */
+    private Numbers.@Nullable Last last;
+
+    /** An acquire is on its way. */
+    private boolean busy = true;
+
+    /** Waits for its turn, with a node that keeps its place. */
+    private boolean waiting;
+
+    /** Null as long as it does not wait. */
+    private @Nullable Turn turn;
+
+    /** The last removal by this client of a claim that this one may have waited for. */
+    private @Nullable Passed passed;
+
+    /**
+     * What it waits for.
+     *
+     * @param node the name of the node before it
+     * @param come completed when that may be gone
+     */
+    private record Turn(String node, CompletableFuture<Void> come) {}
+
+    /**
+     * A node removed, and the queue as it was read behind that.
+     *
+     * @param node its name
+     */
+    record Passed(String node, CompletableFuture<Reply> delete, CompletableFuture<Reply> list) {}
+
+    /** The owner has released it, or its own end has come: it is being removed. */
+    private boolean over;
+
+    private boolean removing;
+
+    /** It was there, and this client has removed it. */
+    private boolean removed;
+
+    /** A try to remove it had no answer. */
+    private boolean unanswered;
+
+    /** When it ends by itself, unless it is renewed; 0 as long as an acquire is on its way. */
+    private long end;
+
+    private boolean hasEnd;
+
+    ClaimState(Claim claim, StoredLayout paths) {
+        this.claim = claim;
+        container = paths.container(claim.name());
+        prefix = container + "/" + StoredLayout.node(claim.owner());
+    }
+
+    Claim claim() {
+        return claim;
+    }
+
+    String container() {
+        return container;
+    }
+
+    String prefix() {
+        return prefix;
+    }
+
+    synchronized @Nullable Session session() {
+        return session;
+    }
+
+    synchronized @Nullable String path() {
+        return path;
+    }
+
+    synchronized long token() {
+        return token;
+    }
+
+    synchronized boolean isBusy() {
+        return busy;
+    }
+
+    synchronized boolean isWaiting() {
+        return waiting;
+    }
+
+    synchronized boolean isOver() {
+        return over;
+    }
+
+    synchronized boolean isRemoving() {
+        return removing;
+    }
+
+    synchronized boolean wasRemoved() {
+        return removed;
+    }
+
+    /** The content of the node: the lease in milliseconds. */
+    byte[] data() {
+        return String.valueOf(claim.lease().toMillis()).getBytes(StandardCharsets.US_ASCII);
+    }
+
+    /** Starts a repeated acquire for the same owner. */
+    synchronized void resumeAcquire() throws StoreFailure {
+        if (busy) {
+            throw new StoreFailure(
+                    "an acquire of this owner is under way", "make a new claim for a new attempt", true, null);
+        }
+        requireNotOver();
+        busy = true;
+    }
+
+    /** After a failed acquire, whatever it left in the store is removed at {@code removeAt}. */
+    synchronized void endAcquire(boolean answered, long removeAt) {
+        busy = false;
+        waiting = false;
+        passed = null;
+        if (!answered && !hasEnd) {
+            endsAt(removeAt);
+        }
+    }
+
+    /** Takes over the caller's use of the session, even if this throws. */
+    synchronized void joinSession(Session session) throws StoreFailure {
+        this.session = session;
+        requireNotOver();
+    }
+
+    synchronized void leaveSession() {
+        if (session != null) {
+            session.removeUser();
+            session = null;
+        }
+    }
+
+    /** The node is gone; prepares for a new one. */
+    synchronized void reset() {
+        leaveSession();
+        path = null;
+        token = 0;
+        granted = false;
+        removed = false;
+        unanswered = false;
+        hasEnd = false;
+        passed = null;
+        last = null;
+    }
+
+    synchronized void setNode(String path) {
+        this.path = path;
+        token = 0;
+    }
+
+    /** Records the node's token. Returns false if another is known, which means that the node was replaced. */
+    synchronized boolean confirmToken(long czxid) {
+        if (token == 0) {
+            token = czxid;
+        }
+        return token == czxid;
+    }
+
+    synchronized void startWaiting(String before, CompletableFuture<Void> come) {
+        waiting = true;
+        turn = new Turn(before, come);
+        if (passed != null && passed.node().equals(before)) {
+            come.complete(null);
+        }
+    }
+
+    synchronized void stopWaiting() {
+        waiting = false;
+        turn = null;
+    }
+
+    /** Deletes another local claim's node. On a shared session it also reads the queue, which saves this waiter a round trip. */
+    synchronized CompletableFuture<Reply> deletePredecessor(Session its, String itsPath) {
+        CompletableFuture<Reply> delete = its.delete(itsPath);
+        // This claim's create was sent when it joined the session, so the listing includes its node.
+        if (session == its && busy && !over) {
+            String node = StoredLayout.last(itsPath);
+            CompletableFuture<Reply> list = its.children(container);
+            passed = new Passed(node, delete, list);
+            Turn awaited = turn;
+            if (awaited != null && awaited.node().equals(node)) {
+                CompletableFuture<Reply> unused =
+                        list.whenComplete((reply, failure) -> awaited.come().complete(null));
+            }
+        }
+        return delete;
+    }
+
+    /** Consumes the result of {@link #deletePredecessor}, if it deleted this node. */
+    synchronized @Nullable Passed takePassed(String node) {
+        Passed result = passed;
+        if (result == null || !result.node().equals(node)) {
+            return null;
+        }
+        passed = null;
+        return result;
+    }
+
+    synchronized Grant grant(Numbers.@Nullable Last last, long since, long length) throws StoreFailure {
+        requireNotOver();
+        granted = true;
+        this.last = last;
+        endsAt(ownEnd(since, length));
+        return claim.granted(Duration.ofNanos(length), token, since);
+    }
+
+    synchronized boolean holds(Grant grant) {
+        return granted && token == grant.token();
+    }
+
+    synchronized void renewed(long since, long length) {
+        endsAt(Nanos.later(end, ownEnd(since, length)));
+    }
+
+    synchronized void expireIfDue(long now) {
+        over |= hasEnd && Nanos.reached(now, end);
+    }
+
+    /** Returns whether the claim was a live grant until now. */
+    synchronized boolean markOver() {
+        boolean live = granted && !over;
+        over = true;
+        return live;
+    }
+
+    synchronized void beginRemoval() {
+        removing = true;
+    }
+
+    synchronized void endRemoval(boolean deleted, int code, Numbers numbers) {
+        removing = false;
+        unanswered |= code == Code.CONNECTIONLOSS.intValue();
+        // A node that is missing after an unanswered delete was removed by that delete.
+        removed |= deleted || (unanswered && code == Code.NONODE.intValue());
+        if (deleted && last != null) {
+            numbers.put(container, last);
+            last = null;
+        }
+    }
+
+    private void requireNotOver() throws StoreFailure {
+        if (over) {
+            throw StoreFailure.alreadyReleased();
+        }
+    }
+
+    private void endsAt(long at) {
+        end = at;
+        hasEnd = true;
+    }
+
+    /** When this client removes a claim that was not renewed: a little after its holder has stopped to count on it. */
+    private static long ownEnd(long since, long length) {
+        return since + length + length / 64 + 1_000_000;
+    }
+}

@@ -1,0 +1,75 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
+
+/** This client's claims, by owner. Thread-safe. */
+final class Claims {
+    private final Map<String, ClaimState> entries = new ConcurrentHashMap<>();
+
+    /** By container: who asks for the lock, to whom this client's own holder can pass it. The last one, if there are several. */
+    private final Map<String, ClaimState> asking = new ConcurrentHashMap<>();
+
+    private final Settings settings;
+
+    Claims(Settings settings) {
+        this.settings = settings;
+    }
+
+    @Nullable
+    ClaimState get(String owner) {
+        return entries.get(owner);
+    }
+
+    @Nullable
+    ClaimState acquiring(String container) {
+        return asking.get(container);
+    }
+
+    Collection<ClaimState> all() {
+        return Collections.unmodifiableCollection(entries.values());
+    }
+
+    ClaimState beginAcquire(Claim claim) {
+        ClaimState state = new ClaimState(claim, settings.paths());
+        ClaimState known = entries.putIfAbsent(claim.owner(), state);
+        if (known != null) {
+            try {
+                known.resumeAcquire();
+            } catch (StoreFailure e) {
+                throw settings.failed("acquire", claim.name(), e);
+            }
+            state = known;
+        }
+        asking.put(state.container(), state);
+        return state;
+    }
+
+    /** An acquire is over. What is left of it without a grant ends a lease later at the latest. */
+    void endAcquire(ClaimState state, long lease, boolean fine) {
+        asking.remove(state.container(), state);
+        synchronized (state) {
+            state.endAcquire(fine, settings.context().nanoTime() + lease);
+            if (state.session() == null || entries.get(state.claim().owner()) != state) {
+                drop(state);
+            }
+        }
+    }
+
+    /** The claim is gone, or never came. */
+    void drop(ClaimState state) {
+        synchronized (state) {
+            entries.remove(state.claim().owner(), state);
+            state.leaveSession();
+        }
+    }
+
+    void clear() {
+        entries.clear();
+    }
+}

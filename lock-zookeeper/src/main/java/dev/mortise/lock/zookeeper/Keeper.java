@@ -1,0 +1,79 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Threads;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/** The backend's background thread. It never waits for a response. */
+final class Keeper {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
+
+    private final ScheduledExecutorService keeper;
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claims claims;
+    private final Release release;
+
+    Keeper(Settings settings, Sessions sessions, Claims claims, Release release) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.claims = claims;
+        this.release = release;
+        ScheduledThreadPoolExecutor one =
+                new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-zookeeper-keeper"));
+        one.setRemoveOnCancelPolicy(true);
+        keeper = one;
+        long each = Math.max(5_000_000, Math.min(settings.shortest() / 10, 400_000_000));
+        Object unused = keeper.scheduleWithFixedDelay(this::tend, each, each, TimeUnit.NANOSECONDS);
+    }
+
+    /** Removes claims whose end has come, keeps sessions alive that others wait on, and ends those that nobody uses. */
+    private void tend() {
+        try {
+            long now = settings.context().nanoTime();
+            Map<Session, ClaimState> waiting = new HashMap<>();
+            for (ClaimState state : claims.all()) {
+                tend(state, now, waiting);
+            }
+            waiting.forEach((session, state) -> {
+                String path = state.path();
+                if (path != null) {
+                    session.keepAlive(path, state.data(), now);
+                }
+            });
+            sessions.closeUnused(now);
+        } catch (RuntimeException e) {
+            LOG.log(Level.WARNING, settings.store() + ": looking after the sessions failed; it is done again", e);
+        }
+    }
+
+    private void tend(ClaimState state, long now, Map<Session, ClaimState> waiting) {
+        synchronized (state) {
+            Session session = state.session();
+            if (session != null && session.isExpired() && !state.isBusy()) {
+                claims.drop(state);
+                return;
+            }
+            if (state.isBusy()) {
+                if (state.isWaiting() && session != null && !session.isDead()) {
+                    waiting.putIfAbsent(session, state);
+                }
+                return;
+            }
+            state.expireIfDue(now);
+            if (!state.isOver() || state.isRemoving()) {
+                return;
+            }
+        }
+        release.removeInBackground(state);
+    }
+
+    void close() {
+        keeper.shutdownNow();
+    }
+}

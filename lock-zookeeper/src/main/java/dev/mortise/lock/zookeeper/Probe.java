@@ -1,0 +1,75 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.zookeeper.KeeperException.Code;
+
+/** Opens a first session at connect, to create the root node and learn the servers' limits. */
+final class Probe {
+    private Probe() {}
+
+    /** Returns the session timeout that the servers grant when asked for {@code shortestLease}. */
+    static Duration run(
+            String store, Connector connector, String chroot, Duration shortestLease, BackendContext context) {
+        StoredLayout paths = new StoredLayout(chroot);
+        Deadline limit = Deadline.after(context.callTimeout().toNanos());
+        int asked = (int) shortestLease.toMillis();
+        try {
+            while (true) {
+                // The library gives a connection no more time than that, and rests for up to a second before the next.
+                boolean last = limit.left() <= TimeUnit.MILLISECONDS.toNanos(2L * asked);
+                Session first =
+                        new Session(connector, 0, asked, connector.addresses().size(), 1, context::nanoTime);
+                try {
+                    Deadline until = last ? limit : Deadline.after(TimeUnit.MILLISECONDS.toNanos(asked));
+                    if (!until.get(first.opened())) {
+                        throw first.isRefused()
+                                ? Failures.answered(Code.AUTHFAILED.intValue(), paths.root())
+                                : Failures.silence("the session ended at once");
+                    }
+                    Duration shortest = Duration.ofNanos(first.timeout());
+                    Reply root = new RootNode(paths, chroot, connector.rights()).ensure(first, limit);
+                    if (!root.is(Code.SESSIONEXPIRED)) {
+                        return shortest;
+                    }
+                } catch (TimeoutException e) {
+                    if (!last) {
+                        if (limit.left() < callTimeoutShare(context) * 2) {
+                            asked = Math.min(asked * 4, 60_000); // Slow, and not so short then.
+                        }
+                        continue;
+                    }
+                    throw Failures.silence(
+                            "no session within " + context.callTimeout().toMillis() + " ms ("
+                                    + connector.whyNot((int)
+                                            Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
+                } finally {
+                    if (first.opened().isDone()) {
+                        first.close(callTimeoutShare(context));
+                    } else {
+                        Sessions.closeElsewhere(first, context.callTimeout().toNanos());
+                    }
+                }
+            }
+        } catch (StoreFailure e) {
+            throw new LockStoreException(store, "open: " + e.getMessage(), e.advice(), false, e);
+        } catch (IOException e) {
+            throw new LockStoreException(
+                    store, "open: " + e.getMessage(), "see whether the address is right", false, e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new LockStoreException(store, "open: interrupted", "try again", false, e);
+        }
+    }
+
+    private static long callTimeoutShare(BackendContext context) {
+        return context.callTimeout().toNanos() / 4;
+    }
+}

@@ -1,0 +1,274 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.data.Stat;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One claim's node in the queue of a name, during one acquire: creating it, finding it after a lost response, and
+ * reading the queue. Used by the acquiring thread only.
+ */
+final class QueueEntry {
+    private List<String> queue = List.of();
+
+    /** The own node as the next claim will know it, if it is alone in the queue; null if nobody told how it was made. */
+    private Numbers.@Nullable Last asLast;
+
+    /** Before the send of what showed the own node alive. A grant counts from there, and not for longer than is proven. */
+    private long sent;
+
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Numbers numbers;
+    private final ClaimState state;
+    private final long lease;
+    private final Deadline limit;
+
+    QueueEntry(Settings settings, Sessions sessions, Numbers numbers, ClaimState state, long lease, Deadline limit) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.numbers = numbers;
+        this.state = state;
+        this.lease = lease;
+        this.limit = limit;
+    }
+
+    ClaimState state() {
+        return state;
+    }
+
+    List<String> queue() {
+        return queue;
+    }
+
+    boolean takePlace(Deadline until) throws StoreFailure, InterruptedException {
+        Session session = sessions.sessionFor(lease, until);
+        Numbers.Last last = numbers.take(state.container());
+        // If the last one's number told that it was alone, this one's may do so, too.
+        boolean alone = last != null && last.followed() && last.connection() == session.connection();
+        CompletableFuture<Reply> create = null;
+        CompletableFuture<Reply> list = null;
+        synchronized (state) {
+            state.joinSession(session);
+            if (!alone || !settings.here()) {
+                create = session.create(state.prefix(), state.data(), settings.rights());
+            }
+            if (!alone) {
+                list = session.children(state.container());
+            }
+        }
+        Reply made = create == null
+                ? session.createHere(state.prefix(), state.data(), settings.rights())
+                : sessions.answer(session, create, until);
+        for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
+            if (i > 100 || until.isOver()) {
+                throw Failures.answered(made.code(), state.container());
+            }
+            if (made.is(Code.NONODE)) {
+                made = sessions.answer(
+                        session,
+                        session.createBoth(state.container(), state.prefix(), state.data(), settings.rights()),
+                        until);
+                if (made.is(Code.NONODE)) {
+                    Reply root = new RootNode(settings.paths(), "", settings.rights()).ensure(session, until);
+                    made = root.isFine() ? made : root;
+                }
+            } else {
+                made = sessions.answer(session, session.create(state.prefix(), state.data(), settings.rights()), until);
+            }
+            list = session.children(state.container());
+        }
+        if (made.is(Code.SESSIONEXPIRED)) {
+            sessions.requireOpen();
+            return false; // With its session it ended too, or never will be.
+        }
+        if (made.isToBeSentAgain()) {
+            // It may be there or not. It is never made again unless it is certain that it is not.
+            if (!find(session)) {
+                throw Failures.silence("the connection broke before the answer came");
+            }
+            return confirm(session, until);
+        }
+        String path = made.path();
+        if (!made.isFine() || path == null) {
+            throw Failures.answered(made.code(), state.container());
+        }
+        sent = made.sent();
+        state.setNode(path);
+        Stat stat = made.stat();
+        if (stat == null) {
+            Reply read = sessions.again(session, () -> session.exists(path), until);
+            if (!read.isFine()) {
+                return false;
+            }
+            stat = read.stat();
+        }
+        if (!isOurs(session, stat)) {
+            return false;
+        }
+        long czxid = stat == null ? 0 : stat.getCzxid();
+        state.confirmToken(czxid);
+        String own = StoredLayout.last(path);
+        long number = StoredLayout.number(own);
+        boolean follows = last != null && last.isFollowedBy(number, czxid, made.connection());
+        asLast = new Numbers.Last(number, czxid, made.connection(), follows);
+        if (follows) {
+            queue = List.of(own);
+            return true;
+        }
+        Reply children = sessions.answer(session, list == null ? session.children(state.container()) : list, until);
+        if (children.isToBeSentAgain()) {
+            children = sessions.again(session, () -> session.children(state.container()), until);
+        }
+        return updateQueue(children);
+    }
+
+    /** Asked again: whether the node of before is still there. */
+    boolean placeKept() throws StoreFailure, InterruptedException {
+        Session session = state.session();
+        if (session == null || session.isDead()) {
+            return false;
+        }
+        if (state.path() == null && !find(session)) {
+            return false;
+        }
+        return confirm(session, limit);
+    }
+
+    /** Nothing of this claim is on its session any more. */
+    void leave() {
+        state.reset();
+        asLast = null;
+    }
+
+    /** By its name: the node of which nobody told. */
+    private boolean find(Session session) throws StoreFailure, InterruptedException {
+        String mine = StoredLayout.last(state.prefix());
+        while (true) {
+            CompletableFuture<Reply> sync = session.sync(state.container());
+            Reply list = sessions.answer(session, session.children(state.container()), limit);
+            Reply synced = sessions.answer(session, sync, limit);
+            if (list.isToBeSentAgain() || synced.isToBeSentAgain()) {
+                sessions.waitForConnection(session, limit);
+                continue;
+            }
+            if (!list.isFine()) {
+                return false;
+            }
+            String first = StoredLayout.first(list.children().stream()
+                    .filter(node -> node.startsWith(mine))
+                    .toList());
+            if (first == null) {
+                return false;
+            }
+            state.setNode(state.container() + "/" + first);
+            return true;
+        }
+    }
+
+    /** A write to the own node, and the queue behind it. False if the node is there no more. */
+    boolean confirm(Session session, Deadline until) throws StoreFailure, InterruptedException {
+        String path = state.path();
+        if (path == null) {
+            return false;
+        }
+        while (true) {
+            CompletableFuture<Reply> write = session.write(path, state.data());
+            CompletableFuture<Reply> list = session.children(state.container());
+            Reply written = sessions.answer(session, write, until);
+            Reply children = sessions.answer(session, list, until);
+            if (written.isToBeSentAgain() || children.isToBeSentAgain()) {
+                sessions.waitForConnection(session, until);
+                continue;
+            }
+            if (written.is(Code.NONODE) || written.is(Code.SESSIONEXPIRED)) {
+                return false;
+            }
+            Stat stat = written.stat();
+            if (!written.isFine()) {
+                throw Failures.answered(written.code(), path);
+            }
+            if (stat == null || !isOurs(session, stat) || !state.confirmToken(stat.getCzxid())) {
+                return false;
+            }
+            sent = written.sent();
+            return updateQueue(children);
+        }
+    }
+
+    /**
+     * The queue, as new as what told that somebody has left it. Who has left does not come back, and nobody comes before the
+     * own node: an old answer says less, and nothing wrong. False if the node is there no more.
+     */
+    boolean look(Session session, Deadline until) throws StoreFailure, InterruptedException {
+        long asked = settings.context().nanoTime();
+        Reply children = sessions.again(session, () -> session.children(state.container()), until);
+        sent = asked;
+        return updateQueue(children);
+    }
+
+    /** Whether the session is certain to live for most of a lease from now: then the own node is there as long. */
+    boolean isProven(Session session) {
+        return session.proof().end() - settings.context().nanoTime() > session.grantedLease() / 4 * 3;
+    }
+
+    /**
+     * Whether the one before was this client's own, has been removed over the same session, and the queue was read behind
+     * that: then the removal is the write that the own node, which is in the queue that was read, is as alive as.
+     */
+    boolean isPassed(Session session, String before) throws InterruptedException {
+        ClaimState.Passed passed = state.takePassed(before);
+        if (passed == null) {
+            return false;
+        }
+        Deadline until = Deadline.after(settings.callTimeout());
+        try {
+            Reply delete = until.get(passed.delete());
+            Reply list = until.get(passed.list());
+            if (!delete.isFine() || !list.isFine() || session != state.session()) {
+                return false;
+            }
+            sent = Nanos.later(sent, delete.sent());
+            queue = list.children();
+            return true;
+        } catch (TimeoutException e) {
+            return false; // Whoever removes it gives the connection up; this one looks for itself.
+        }
+    }
+
+    /** The watches have shown that this node is first, so the queue need not be read. */
+    void knownFirst(String own) {
+        sent = settings.context().nanoTime();
+        queue = List.of(own);
+        asLast = null; // Who is behind it is not known.
+    }
+
+    Grant granted(Session session) throws StoreFailure {
+        long length = session.grantedLease();
+        long since = Nanos.earlier(sent, session.proof().end() - length);
+        return state.grant(queue.size() == 1 ? asLast : null, since, length);
+    }
+
+    private boolean isOurs(Session session, @Nullable Stat stat) {
+        return stat != null && stat.getEphemeralOwner() == session.id();
+    }
+
+    private boolean updateQueue(Reply children) throws StoreFailure {
+        if (children.is(Code.NONODE) || children.is(Code.SESSIONEXPIRED)) {
+            return false;
+        }
+        if (!children.isFine()) {
+            throw Failures.answered(children.code(), state.container());
+        }
+        queue = children.children();
+        return true;
+    }
+}

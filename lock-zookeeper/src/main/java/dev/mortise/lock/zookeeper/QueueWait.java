@@ -1,0 +1,219 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.data.Stat;
+import org.jspecify.annotations.Nullable;
+
+/** Waits until a {@link QueueEntry} is first, by watching the nodes before it. Used by the acquiring thread only. */
+final class QueueWait {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
+
+    private static final Duration PAUSE = Duration.ofMillis(50);
+
+    private final ClaimState state;
+
+    /** The deadline for setting watches: the patience, but at least one call timeout. */
+    private final Deadline watchLimit;
+
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claims claims;
+    private final Release release;
+    private final QueueEntry entry;
+    private final Deadline end;
+
+    QueueWait(
+            Settings settings,
+            Sessions sessions,
+            Claims claims,
+            Release release,
+            QueueEntry entry,
+            Deadline end,
+            Deadline limit) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.claims = claims;
+        this.release = release;
+        this.entry = entry;
+        this.end = end;
+        state = entry.state();
+        watchLimit = limit.left() > end.left() ? limit : end;
+    }
+
+    /** A grant or a refusal; null if the place was lost. */
+    @Nullable
+    Attempt run() throws StoreFailure, InterruptedException {
+        while (true) {
+            Session session = state.session();
+            String path = state.path();
+            if (session == null || path == null) {
+                return null;
+            }
+            String own = StoredLayout.last(path);
+            if (!entry.queue().contains(own)) {
+                return null;
+            }
+            long number = StoredLayout.number(own);
+            if (number < 0 || number >= settings.lastNumber()) {
+                return numbersAreUsedUp(session);
+            }
+            List<String> ahead = StoredLayout.before(number, entry.queue());
+            if (ahead.isEmpty()) {
+                return Attempt.granted(entry.granted(session));
+            }
+            String before = ahead.get(ahead.size() - 1);
+            if (entry.isPassed(session, before)) {
+                continue;
+            }
+            if (end.isOver()) {
+                return refused();
+            }
+            // Of an own claim's removal this one hears by itself, with the queue.
+            boolean all = ahead.size() <= Ahead.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
+            Ahead watched = new Ahead(
+                    path,
+                    (all ? ahead : List.of(before))
+                            .stream()
+                                    .map(name -> state.container() + "/" + name)
+                                    .toList(),
+                    all);
+            if (!awaitTurn(session, watched, before)) {
+                return session.isDead() ? null : refused();
+            }
+            if (watched.isSure() && entry.isProven(session)) {
+                entry.knownFirst(own);
+                continue;
+            }
+            if (entry.isPassed(session, before)) {
+                continue;
+            }
+            Deadline until = end.plus(settings.callTimeout()).part(settings.callTimeout());
+            if (!(entry.isProven(session) ? entry.look(session, until) : entry.confirm(session, until))) {
+                return null;
+            }
+        }
+    }
+
+    /** Leaves the queue; only then it is a refusal. */
+    private Attempt refused() throws StoreFailure, InterruptedException {
+        if (!release.removed(state, end.plus(settings.callTimeout()), true)) {
+            throw Failures.silence("its place in the queue could not be given up");
+        }
+        return Attempt.held(PAUSE);
+    }
+
+    /** True when those before are gone, or may be; false when time is over, or the session. */
+    private boolean awaitTurn(Session session, Ahead ahead, String before) throws StoreFailure, InterruptedException {
+        boolean watched = false;
+        try {
+            while (true) {
+                sessions.requireOpen();
+                if (session.isDead()) {
+                    return false;
+                }
+                if (!watched) {
+                    watched = watch(session, ahead);
+                    if (!watched) {
+                        ahead.doubt();
+                        if (!session.isDead()) {
+                            sessions.waitForConnection(session, watchLimit);
+                        }
+                        continue;
+                    }
+                    state.startWaiting(before, ahead.come);
+                }
+                long left = end.left();
+                if (left <= 0) {
+                    return ahead.come.isDone();
+                }
+                if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
+                        && settings.context().nanoTime() - session.lastAnswer() > settings.callTimeout()) {
+                    throw Failures.silence("no answer for longer than its session lives");
+                }
+                try {
+                    // Now and then it looks whether there still is a session to wait on.
+                    ahead.come.get(
+                            Math.min(left, Math.max(50_000_000, session.grantedLease() / 4)), TimeUnit.NANOSECONDS);
+                    return true;
+                } catch (TimeoutException e) {
+                    // Go on.
+                } catch (ExecutionException e) {
+                    throw new IllegalStateException(e);
+                }
+            }
+        } finally {
+            state.stopWaiting();
+            if (watched && !ahead.come.isDone()) {
+                ahead.left().forEach(path -> session.forget(path, ahead));
+            }
+        }
+    }
+
+    /** All in one go. False if the connection broke, or the session has ended. */
+    private boolean watch(Session session, Ahead ahead) throws StoreFailure, InterruptedException {
+        Map<String, CompletableFuture<Reply>> asked = new LinkedHashMap<>();
+        for (String path : ahead.watched()) {
+            // Not exists(), which would go on watching for a node that never comes.
+            asked.put(path, session.watch(path, ahead));
+        }
+        for (Map.Entry<String, CompletableFuture<Reply>> each : asked.entrySet()) {
+            Reply there = sessions.answer(session, each.getValue(), watchLimit);
+            if (there.is(Code.NONODE)) {
+                ahead.gone(each.getKey());
+            } else if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
+                return false;
+            } else if (!there.isFine()) {
+                throw Failures.answered(there.code(), each.getKey());
+            } else {
+                tellOfStranger(each.getKey(), there.stat());
+            }
+        }
+        return true;
+    }
+
+    private void tellOfStranger(String path, @Nullable Stat stat) {
+        if (stat != null && stat.getEphemeralOwner() == 0) {
+            LOG.log(
+                    Level.WARNING,
+                    settings.store() + ": " + path
+                            + " belongs to no session, and is in the way of all who wait behind it until"
+                            + " somebody removes it");
+        }
+    }
+
+    /**
+     * Of 2^31 claims: the container must go, which it can when it is empty. Nobody is granted anything by such a number, so
+     * it will be.
+     */
+    private @Nullable Attempt numbersAreUsedUp(Session session) throws StoreFailure, InterruptedException {
+        if (!release.removed(state, Deadline.after(settings.callTimeout()), false)) {
+            throw Failures.silence("its place in the queue could not be given up");
+        }
+        Reply reply =
+                sessions.answer(session, session.delete(state.container()), Deadline.after(settings.callTimeout()));
+        if (reply.isFine() || reply.is(Code.NONODE)) {
+            return null;
+        }
+        long left = end.left();
+        if (left <= 0) {
+            claims.drop(state);
+            return Attempt.held(PAUSE);
+        }
+        TimeUnit.NANOSECONDS.sleep(Math.min(left, PAUSE.toNanos()));
+        return null;
+    }
+}

@@ -1,0 +1,247 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+import org.apache.zookeeper.KeeperException.Code;
+import org.jspecify.annotations.Nullable;
+
+/** Deletes a claim's node, by its path or, if the create was never answered, by its owner. Thread-safe. */
+final class Release {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
+
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claims claims;
+    private final Numbers numbers;
+
+    Release(Settings settings, Sessions sessions, Claims claims, Numbers numbers) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.claims = claims;
+        this.numbers = numbers;
+    }
+
+    /**
+     * What came of a removal.
+     *
+     * @param known whether nothing is left for certain
+     * @param deleted whether there was something
+     */
+    private record Removal(boolean known, boolean deleted, int code) {}
+
+    boolean release(Claim claim) {
+        ClaimState state = claims.get(claim.owner());
+        if (state == null || !state.claim().equals(claim)) {
+            if (sessions.isClosed()) {
+                throw settings.failed("release", claim.name(), StoreFailure.closed());
+            }
+            return false;
+        }
+        boolean live = state.markOver();
+        Deadline limit = Deadline.after(settings.callTimeout());
+        boolean interrupted = false;
+        boolean first = true;
+        StoreFailure trouble = null;
+        try {
+            while (true) {
+                try {
+                    sessions.requireOpen();
+                    boolean waits = settings.here() && first;
+                    first = false;
+                    Removal removal = tryToRemove(state, limit, waits);
+                    if (removal != null && removal.known) {
+                        synchronized (state) {
+                            if (!state.isBusy()) {
+                                claims.drop(state);
+                            }
+                            // By this call, or by the keeper, who comes to help as soon as the claim is over.
+                            return live && state.wasRemoved();
+                        }
+                    }
+                    if (removal == null || limit.isOver()) {
+                        trouble = Failures.silence("no answer in time");
+                        break;
+                    }
+                    again(state, removal, limit);
+                } catch (InterruptedException e) {
+                    interrupted = true; // It ends within the call timeout all the same.
+                } catch (StoreFailure e) {
+                    trouble = e;
+                    break;
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+        // It is removed by the keeper, too, until that is acknowledged.
+        throw settings.failed("release", claim.name(), trouble);
+    }
+
+    /** For a thread that was interrupted: at most the call timeout. */
+    void withdraw(ClaimState state) {
+        boolean interrupted = Thread.interrupted();
+        Deadline limit = Deadline.after(settings.callTimeout());
+        state.markOver();
+        try {
+            if (removed(state, limit, true)) {
+                return;
+            }
+        } catch (StoreFailure e) {
+            LOG.log(Level.DEBUG, "an acquire that nobody waits for any more is not undone yet", e);
+        } catch (InterruptedException e) {
+            interrupted = true;
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    /** Tries until the limit. */
+    boolean removed(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
+        while (true) {
+            Removal removal = tryToRemove(state, limit, false);
+            if (removal != null && removal.known) {
+                if (dropped) {
+                    claims.drop(state);
+                }
+                return true;
+            }
+            if (removal == null || limit.isOver()) {
+                return false;
+            }
+            again(state, removal, limit);
+        }
+    }
+
+    /** Sends one attempt, and does not wait for it. */
+    void removeInBackground(ClaimState state) {
+        Object unused = remove(state, false);
+    }
+
+    private @Nullable Removal tryToRemove(ClaimState state, Deadline limit, boolean waits) throws InterruptedException {
+        long asked = settings.context().nanoTime();
+        Session session = state.session();
+        try {
+            return limit.get(remove(state, waits));
+        } catch (TimeoutException e) {
+            if (session != null) {
+                session.kick(asked);
+            }
+            return null;
+        }
+    }
+
+    private void again(ClaimState state, Removal removal, Deadline limit) throws StoreFailure, InterruptedException {
+        Session session = state.session();
+        Code code = Code.get(removal.code);
+        boolean broken = code == Code.CONNECTIONLOSS
+                || code == Code.SESSIONEXPIRED
+                || code == Code.SESSIONMOVED
+                || code == Code.OPERATIONTIMEOUT;
+        if (!broken) {
+            throw Failures.answered(removal.code, Objects.requireNonNullElse(state.path(), state.container()));
+        }
+        sessions.requireOpen();
+        if (session != null) {
+            session.awaitConnected(Math.min(limit.left(), 100_000_000));
+        }
+    }
+
+    /**
+     * Asks the server to remove all of a claim, behind whatever was sent for it.
+     *
+     * @param waits whether the calling thread may wait for the answer already here; else it does not
+     */
+    private CompletableFuture<Removal> remove(ClaimState state, boolean waits) {
+        Session session;
+        String path;
+        synchronized (state) {
+            session = state.session();
+            path = state.path();
+            if (session == null || session.isExpired() || session.isRefused()) {
+                if (!state.isBusy()) {
+                    claims.drop(state);
+                }
+                return CompletableFuture.completedFuture(new Removal(true, false, 0));
+            }
+            state.beginRemoval();
+        }
+        CompletableFuture<Removal> removal = path != null
+                ? delete(state, session, path, claims.acquiring(state.container()), waits)
+                        .thenApply(reply -> removal(reply, session))
+                : removeByName(state, session);
+        return removal.whenComplete((result, failure) -> {
+            synchronized (state) {
+                state.endRemoval(
+                        result != null && result.deleted,
+                        result == null ? Code.CONNECTIONLOSS.intValue() : result.code,
+                        numbers);
+                if (result != null && result.known && !state.isBusy()) {
+                    claims.drop(state);
+                }
+            }
+        });
+    }
+
+    /** And reads the queue behind it for whoever asks for the lock on the same session, who then need not do so himself. */
+    private static CompletableFuture<Reply> delete(
+            ClaimState state, Session session, String path, @Nullable ClaimState next, boolean waits) {
+        if (next != null && next != state) {
+            return next.deletePredecessor(session, path);
+        }
+        return waits ? deleteHere(session, path) : session.delete(path);
+    }
+
+    /** For one that is interrupted it is as if the connection had been lost. */
+    private static CompletableFuture<Reply> deleteHere(Session session, String path) {
+        try {
+            return CompletableFuture.completedFuture(session.deleteHere(path));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return CompletableFuture.completedFuture(Reply.lost());
+        }
+    }
+
+    private static Removal removal(Reply reply, Session session) {
+        boolean known =
+                reply.isFine() || reply.is(Code.NONODE) || (reply.is(Code.SESSIONEXPIRED) && session.isExpired());
+        return new Removal(known, reply.isFine(), reply.code());
+    }
+
+    private CompletableFuture<Removal> removeByName(ClaimState state, Session session) {
+        String mine = StoredLayout.last(state.prefix());
+        CompletableFuture<Reply> sync = session.sync(state.container());
+        CompletableFuture<Reply> list = session.children(state.container());
+        return sync.thenCombine(list, (synced, children) -> synced.isToBeSentAgain() ? synced : children)
+                .thenCompose(children -> {
+                    if (!children.isFine()) {
+                        return CompletableFuture.completedFuture(removal(children, session));
+                    }
+                    CompletableFuture<Removal> all =
+                            CompletableFuture.completedFuture(new Removal(true, false, Code.OK.intValue()));
+                    for (String node : children.children()) {
+                        if (node.startsWith(mine) && StoredLayout.number(node) >= 0) {
+                            CompletableFuture<Reply> delete = session.delete(state.container() + "/" + node);
+                            all = all.thenCombine(delete, (before, reply) -> {
+                                Removal one = removal(reply, session);
+                                return new Removal(
+                                        before.known && one.known,
+                                        before.deleted || one.deleted,
+                                        one.known ? before.code : one.code);
+                            });
+                        }
+                    }
+                    return all;
+                });
+    }
+}

@@ -1,0 +1,177 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.data.Stat;
+import org.jspecify.annotations.Nullable;
+
+/** Renews claims with one write per session, which proves the session alive, and a read for each further claim. */
+final class RenewalBatch {
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claims claims;
+
+    RenewalBatch(Settings settings, Sessions sessions, Claims claims) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.claims = claims;
+    }
+
+    Renewal renew(Collection<Grant> grants) {
+        List<Grant> live = new ArrayList<>();
+        List<Grant> ended = new ArrayList<>();
+        Map<Session, Batch> batches = new LinkedHashMap<>();
+        if (sessions.isClosed()) {
+            throw settings.failed("renew", "", StoreFailure.closed());
+        }
+        long now = settings.context().nanoTime();
+        for (Grant grant : grants) {
+            ClaimState state = claims.get(grant.owner());
+            if (state == null || !state.claim().equals(grant.claim())) {
+                ended.add(grant);
+                continue;
+            }
+            synchronized (state) {
+                Session session = state.session();
+                state.expireIfDue(now);
+                if (session == null || !state.holds(grant)) {
+                    ended.add(grant);
+                } else if (session.isExpired()) {
+                    claims.drop(state);
+                    ended.add(grant);
+                } else if (!state.isOver()) {
+                    Batch batch = batches.computeIfAbsent(session, Batch::new);
+                    batch.grants.add(grant);
+                    batch.states.add(state);
+                }
+            }
+        }
+        batches.values().forEach(Batch::send);
+        Deadline limit = Deadline.after(settings.callTimeout());
+        boolean interrupted = false;
+        for (Batch batch : batches.values()) {
+            try {
+                batch.await(limit, live, ended);
+            } catch (InterruptedException e) {
+                interrupted = true; // Those not judged are unknown.
+            }
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+        if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
+            throw settings.failed(
+                    "renew",
+                    grants.iterator().next().name()
+                            + (grants.size() > 1 ? " and " + (grants.size() - 1) + " others" : ""),
+                    Failures.silence("no answer in time"));
+        }
+        return Renewal.of(live, ended);
+    }
+
+    /** One session's part of a renewal. */
+    private final class Batch {
+        final Session session;
+        final List<Grant> grants = new ArrayList<>();
+        final List<ClaimState> states = new ArrayList<>();
+        private final List<CompletableFuture<Reply>> replies = new ArrayList<>();
+        private long asked;
+
+        Batch(Session session) {
+            this.session = session;
+        }
+
+        /** A write for the first, which proves the session; reads behind it for the others, as new as it. */
+        void send() {
+            asked = settings.context().nanoTime();
+            replies.clear();
+            for (ClaimState state : states) {
+                String path = String.valueOf(state.path());
+                replies.add(replies.isEmpty() ? session.write(path, state.data()) : session.exists(path));
+            }
+        }
+
+        /** Answers what is known by then. */
+        void await(Deadline limit, List<Grant> live, List<Grant> ended) throws InterruptedException {
+            while (!grants.isEmpty()) {
+                if (session.isExpired()) {
+                    states.forEach(claims::drop);
+                    ended.addAll(grants);
+                    return;
+                }
+                Reply first;
+                try {
+                    first = limit.get(replies.get(0));
+                    if (first.isFine() && isOf(states.get(0), first.stat())) {
+                        judge(first, limit, live, ended);
+                        return;
+                    }
+                } catch (TimeoutException e) {
+                    session.kick(asked);
+                    return;
+                }
+                if (first.isFine() || first.is(Code.NONODE)) {
+                    // Not a sign of life of the session: the next one is asked for it.
+                    claims.drop(states.remove(0));
+                    ended.add(grants.remove(0));
+                } else if (first.isToBeSentAgain() && limit.left() > 0) {
+                    session.awaitConnected(Math.min(limit.left(), 100_000_000));
+                } else if (!first.is(Code.SESSIONEXPIRED) || !session.isExpired()) {
+                    return;
+                }
+                if (!grants.isEmpty()) {
+                    send();
+                }
+            }
+        }
+
+        private void judge(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
+                throws InterruptedException {
+            long length = session.grantedLease();
+            long since = Nanos.earlier(write.sent(), session.proof().end() - length);
+            for (int i = 0; i < grants.size(); i++) {
+                ClaimState state = states.get(i);
+                Grant grant = grants.get(i);
+                Reply reply;
+                try {
+                    reply = limit.get(replies.get(i));
+                } catch (TimeoutException e) {
+                    return;
+                }
+                boolean there = reply.isFine() && isOf(state, reply.stat());
+                if (!there && !reply.isFine() && !reply.is(Code.NONODE)) {
+                    continue;
+                }
+                synchronized (state) {
+                    if (there && state.isOver()) {
+                        continue; // It is being removed, and has not ended until it is.
+                    }
+                    if (there) {
+                        state.renewed(since, length);
+                        live.add(grant.renewed(Duration.ofNanos(length), since));
+                        continue;
+                    }
+                }
+                claims.drop(state);
+                ended.add(grant);
+            }
+        }
+
+        private boolean isOf(ClaimState state, @Nullable Stat stat) {
+            return stat != null && stat.getEphemeralOwner() == session.id() && stat.getCzxid() == state.token();
+        }
+    }
+}

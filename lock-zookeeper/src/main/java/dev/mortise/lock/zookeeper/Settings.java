@@ -1,0 +1,45 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Claim;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.apache.zookeeper.data.ACL;
+
+/**
+ * The configuration of one backend.
+ *
+ * @param shortest the servers' shortest session timeout, in nanoseconds
+ * @param lastNumber the first sequence number that is too close to overflow to be used
+ * @param here whether an uncontended acquire or release may use a blocking call, which saves a thread switch
+ */
+record Settings(
+        String store,
+        StoredLayout paths,
+        List<ACL> rights,
+        BackendContext context,
+        long shortest,
+        long lastNumber,
+        boolean here) {
+    static final Duration LONGEST_LEASE = Duration.ofDays(1);
+
+    long callTimeout() {
+        return context.callTimeout().toNanos();
+    }
+
+    /** The lease in nanoseconds, rounded up to milliseconds and raised to the shortest session. */
+    long lease(Claim claim) {
+        if (claim.lease().compareTo(LONGEST_LEASE) > 0) {
+            throw new IllegalArgumentException("lease is longer than " + LONGEST_LEASE + ": " + claim.lease());
+        }
+        long millis = (claim.lease().toNanos() + 999_999) / 1_000_000;
+        return Math.max(TimeUnit.MILLISECONDS.toNanos(millis), shortest);
+    }
+
+    LockStoreException failed(String call, String name, StoreFailure e) {
+        return e.toException(store, call + " '" + Claim.printable(name) + "'");
+    }
+}
