@@ -48,6 +48,10 @@ import org.jspecify.annotations.Nullable;
  * writes all the same, because it may not know.
  */
 class ClientProcess {
+
+    /** So many times as long is a lock asked for at the end where the store says neither yes nor no: it may be slow. */
+    static final int PATIENT = 3;
+
     /** How often each lease is looked at, in milliseconds. */
     private static final int LOOK = 10;
 
@@ -334,7 +338,7 @@ class ClientProcess {
         boolean answered = false;
         AtomicReference<@Nullable Exception> unanswered = new AtomicReference<>();
         while (true) {
-            long left = begun + (answered ? wait : Processes.PATIENT * wait) - System.nanoTime();
+            long left = begun + (answered ? wait : PATIENT * wait) - System.nanoTime();
             if (left <= 0) {
                 Exception last = unanswered.get();
                 return last == null ? "no" : last.toString().replaceAll("\\s", " ");

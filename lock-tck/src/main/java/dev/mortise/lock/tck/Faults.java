@@ -93,7 +93,7 @@ public interface Faults {
      * @throws IllegalStateException if it could not be sent, or the process goes on for half a minute
      */
     static void signal(String name, long pid) {
-        Processes.signal(name, pid);
+        Signals.send(name, pid);
     }
 
     /** Ends {@link #delayReplies}, and {@link #loseReply} if that has befallen nobody yet. */

@@ -62,7 +62,7 @@ final class Schedules implements AutoCloseable {
         this.store = store;
         this.guarantees = guarantees;
         for (int i = 0; i < lanes; i++) {
-            this.lanes.add(new Processes(store, guarantees, prefix, lease, longest, program));
+            this.lanes.add(new Processes(store, prefix, lease, longest, program));
         }
     }
 
@@ -163,13 +163,13 @@ final class Schedules implements AutoCloseable {
     }
 
     private void play(Processes lane, Scenario scenario, Player player) throws IOException, InterruptedException {
-        History history = lane.play(scenario);
+        History history = new ProcessPlayer(store, guarantees, lane, scenario).play();
         player.played(scenario, history, judge(scenario, history));
     }
 
     /** Again, on its own. */
     History again(Scenario scenario) throws IOException, InterruptedException {
-        return lanes.get(0).play(scenario);
+        return new ProcessPlayer(store, guarantees, lanes.get(0), scenario).play();
     }
 
     static boolean hasFaults(Scenario scenario) {
