@@ -50,28 +50,6 @@ final class FaultRules {
         return rule.number().startsWith("6.") || rule == Rule.R7_10;
     }
 
-    /**
-     * What a rule that was found broken in a history with faults means there.
-     *
-     * @param befell the events that the history's faults stand for
-     * @return null if it may be broken then
-     */
-    static @Nullable Rule rule(Rule broken, Set<StoreEvent> befell, Guarantees g) {
-        boolean exclusion = g.exclusionSurvives().containsAll(befell);
-        boolean tokens = g.tokensSurvive().containsAll(befell);
-        return switch (broken) {
-            case R1_1 -> exclusion ? Rule.R6_2 : null;
-            case R5_1, R5_2, R5_4, R5_5 -> tokens ? Rule.R6_3 : null;
-            // Where two may hold at a time, the order in which they hold is not one.
-            case R5_3 -> exclusion && tokens ? Rule.R6_3 : null;
-            case R5_6 -> tokens ? Rule.R6_7 : null;
-            case R1_2, R2_4, R3_1, R3_4, R4_4, R7_6, C7_1 -> Rule.R6_4;
-            case R3_3 -> Rule.R6_8;
-            case R0_4 -> Rule.R6_5;
-            default -> has(broken) ? broken : null;
-        };
-    }
-
     /** For {@link Checker}: whether a fault, by its name in histories, may make the store forget or know again. */
     static Predicate<String> forgets(Guarantees g) {
         return name -> {
@@ -257,7 +235,7 @@ final class FaultRules {
                     Ordeal.grace(kit.delays));
             count(verdict, befell);
             for (Finding finding : verdict.findings()) {
-                Rule rule = rule(finding.rule(), befell, guarantees);
+                Rule rule = FaultTable.underOneFault(finding.rule(), befell, guarantees);
                 if (rule != null) {
                     boolean late = rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-x\\d");
                     take(name, new Finding(late ? Rule.R7_10 : rule, finding.what()), part);
@@ -285,7 +263,7 @@ final class FaultRules {
 
     private void count(Verdict verdict, Set<StoreEvent> befell) {
         for (Rule rule : List.of(Rule.R1_1, Rule.R5_2, Rule.R5_6)) {
-            Rule means = rule(rule, befell, guarantees);
+            Rule means = FaultTable.underOneFault(rule, befell, guarantees);
             int many = verdict.tries().getOrDefault(rule, 0);
             if (means != null && many > 0) {
                 tries.merge(means, many, Integer::sum);
@@ -299,7 +277,7 @@ final class FaultRules {
 
     private boolean isBroken(Verdict verdict, Set<StoreEvent> befell, Rule... rules) {
         for (Rule rule : rules) {
-            if (verdict.breaks(rule) && rule(rule, befell, guarantees) == null) {
+            if (verdict.breaks(rule) && FaultTable.underOneFault(rule, befell, guarantees) == null) {
                 return true;
             }
         }

@@ -2,7 +2,6 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
-import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Checker.Verdict;
@@ -28,17 +27,6 @@ final class Schedules implements AutoCloseable {
 
     /** For fewer scenarios it does not pay to start the processes that would play half of them. */
     private static final int WORTH = 10;
-
-    /** What is judged where a fault befell the store, and as which rule; the others suppose that it is well. */
-    private static final Map<Rule, Rule> THROUGH_FAULTS = new EnumMap<>(Map.of(
-            Rule.R1_1, Rule.R6_2,
-            Rule.R5_1, Rule.R6_3,
-            Rule.R5_2, Rule.R6_3,
-            Rule.R5_3, Rule.R6_3,
-            Rule.R5_6, Rule.R6_7,
-            Rule.R6_4, Rule.R6_4,
-            Rule.R6_5, Rule.R6_5,
-            Rule.R6_8, Rule.R6_8));
 
     private final Store store;
     private final Guarantees guarantees;
@@ -200,49 +188,21 @@ final class Schedules implements AutoCloseable {
                         .event());
             }
         }
-        boolean exclusion = guarantees.exclusionSurvives().containsAll(events);
-        boolean tokens = guarantees.tokensSurvive().containsAll(events) && !forgetsWithoutAClock(events);
         List<Finding> findings = new ArrayList<>();
         Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
         for (Finding finding : all.findings()) {
-            Rule rule = told(finding.rule(), !events.isEmpty(), exclusion, tokens);
-            // What was granted while a clock was ahead may last as long as it was.
-            if (rule != null && (rule != Rule.R6_4 || !events.contains(StoreEvent.STORE_CLOCK_STEP))) {
+            Rule rule = FaultTable.inSchedule(finding.rule(), events, guarantees);
+            if (rule != null) {
                 findings.add(new Finding(rule, finding.what()));
             }
         }
         all.tries().forEach((rule, many) -> {
-            Rule told = told(rule, !events.isEmpty(), exclusion, tokens);
+            Rule told = FaultTable.inSchedule(rule, events, guarantees);
             if (told != null) {
                 tries.merge(told, many, Integer::sum);
             }
         });
         return new Verdict(findings, tries);
-    }
-
-    /**
-     * Whether what is declared of each event says nothing of them together: where data can be lost, the clock is all that is
-     * left for tokens to grow by.
-     */
-    private boolean forgetsWithoutAClock(Set<StoreEvent> events) {
-        boolean failsOver = events.contains(StoreEvent.FAILOVER);
-        return events.contains(StoreEvent.STORE_CLOCK_STEP)
-                && (events.contains(StoreEvent.RESTART_WITHOUT_DATA)
-                        || (failsOver && guarantees.consistency() == Consistency.BEST_EFFORT));
-    }
-
-    private static @Nullable Rule told(Rule rule, boolean faults, boolean exclusion, boolean tokens) {
-        if (!faults) {
-            // Nobody counts on what an acquire without answer has left, and it is in the way of the others.
-            return rule == Rule.C7_1 ? Rule.R6_4 : rule;
-        }
-        boolean judged = switch (rule) {
-            case R1_1 -> exclusion;
-            case R5_1, R5_2, R5_6 -> tokens;
-            case R5_3 -> tokens && exclusion;
-            default -> true;
-        };
-        return judged ? THROUGH_FAULTS.get(rule) : null;
     }
 
     @Override

@@ -104,15 +104,15 @@ class CheckerTest {
         Set<StoreEvent> both = Set.of(StoreEvent.CONNECTION_LOSS);
         Set<StoreEvent> tokens = Set.of(StoreEvent.STORE_RESTART, StoreEvent.CONNECTION_LOSS);
         Set<StoreEvent> none = Set.of(StoreEvent.FAILOVER);
-        assertThat(FaultRules.rule(Rule.R1_1, both, g)).isEqualTo(Rule.R6_2);
-        assertThat(FaultRules.rule(Rule.R1_1, tokens, g)).isNull();
-        assertThat(FaultRules.rule(Rule.R5_2, tokens, g)).isEqualTo(Rule.R6_3);
-        assertThat(FaultRules.rule(Rule.R5_3, tokens, g)).isNull();
-        assertThat(FaultRules.rule(Rule.R5_6, tokens, g)).isEqualTo(Rule.R6_7);
-        assertThat(FaultRules.rule(Rule.R5_6, none, g)).isNull();
-        assertThat(FaultRules.rule(Rule.R3_1, none, g)).isEqualTo(Rule.R6_4);
-        assertThat(FaultRules.rule(Rule.R3_2, both, g)).isNull();
-        assertThat(FaultRules.rule(Rule.R6_8, none, g)).isEqualTo(Rule.R6_8);
+        assertThat(FaultTable.underOneFault(Rule.R1_1, both, g)).isEqualTo(Rule.R6_2);
+        assertThat(FaultTable.underOneFault(Rule.R1_1, tokens, g)).isNull();
+        assertThat(FaultTable.underOneFault(Rule.R5_2, tokens, g)).isEqualTo(Rule.R6_3);
+        assertThat(FaultTable.underOneFault(Rule.R5_3, tokens, g)).isNull();
+        assertThat(FaultTable.underOneFault(Rule.R5_6, tokens, g)).isEqualTo(Rule.R6_7);
+        assertThat(FaultTable.underOneFault(Rule.R5_6, none, g)).isNull();
+        assertThat(FaultTable.underOneFault(Rule.R3_1, none, g)).isEqualTo(Rule.R6_4);
+        assertThat(FaultTable.underOneFault(Rule.R3_2, both, g)).isNull();
+        assertThat(FaultTable.underOneFault(Rule.R6_8, none, g)).isEqualTo(Rule.R6_8);
     }
 
     /** Holders one after the other, by release and by the end of the lease. */
