@@ -307,7 +307,8 @@ final class H2Dialect extends ServerDialect {
         public void limit(long nanos) throws SQLException {
             left = nanos;
             // Half of it at most, so that the database gives a wait up, and says so, before we do.
-            int millis = (int) Long.highestOneBit(Math.max(1, Math.min(TableBackend.LONGEST_WAIT, nanos / 2_000_000)));
+            int millis =
+                    (int) Long.highestOneBit(Math.max(1, Math.min(TableConnections.LONGEST_WAIT, nanos / 2_000_000)));
             if (millis != waits) {
                 run(() -> waitFor(millis));
                 waits = millis;

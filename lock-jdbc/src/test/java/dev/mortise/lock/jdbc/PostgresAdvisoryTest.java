@@ -456,18 +456,18 @@ class PostgresAdvisoryTest {
     /** Eight wait in the server; who comes later is told "held", and costs nothing there. */
     @Test
     void noMoreThanEightWait() throws Exception {
-        for (int i = 0; i < AdvisoryBackend.WAITING; i++) {
+        for (int i = 0; i < Claims.WAITING; i++) {
             granted(client, claim("n" + i));
             assertThat(waiter(rival, claim("n" + i), LONG)).isNotNull();
         }
         String all = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted";
-        await().until(() -> number(all) == AdvisoryBackend.WAITING);
+        await().until(() -> number(all) == Claims.WAITING);
         granted(client, claim("m"));
         assertThat(waiter(rival, claim("m"), LONG).get(10, TimeUnit.SECONDS).grant())
                 .isEmpty();
         // And what needs no wait is as before.
         granted(rival, claim("free"));
-        assertThat(number(all)).isEqualTo(AdvisoryBackend.WAITING);
+        assertThat(number(all)).isEqualTo(Claims.WAITING);
         rival.close();
     }
 

@@ -1,0 +1,352 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.jdbc.AdvisoryDialect.Kept;
+import dev.mortise.lock.jdbc.AdvisoryDialect.Taken;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One acquire of strategy {@code advisory}: takes the advisory lock (the "key"), waiting in the server's queue if
+ * needed, and then the row.
+ */
+final class AdvisoryAcquisition {
+    /** How soon a loser may come back. The caller lengthens it from try to try. */
+    private static final Duration PAUSE = Duration.ofMillis(5);
+
+    /** Then a new one begins, behind the others: a wait holds a snapshot, and its connection could be dead. */
+    private static final long LONGEST_WAIT = TimeUnit.MINUTES.toNanos(1);
+
+    /** How long who waits in the queue gives another to take a lock that is free: longer than the commit of a grant. */
+    private static final long LONGEST_PASSING = TimeUnit.MILLISECONDS.toNanos(500);
+
+    /** A wait in the queue is not begun for less: it would cost its session. */
+    private static final long SHORTEST_WAIT = TimeUnit.MILLISECONDS.toNanos(10);
+
+    /** How often who has the key looks at a row whose owner has lost it, and may release it. */
+    private static final long GLANCE = TimeUnit.MILLISECONDS.toNanos(50);
+
+    private final AdvisoryDialect dialect;
+    private final BackendContext context;
+    private final AdvisorySessions sessions;
+    private final Claims claims;
+    private final AdvisoryRenewalBatch renewal;
+    private final Claim claim;
+    private final String name;
+    private final String tried;
+    private final Object key;
+    private final long lease;
+
+    /** When the caller's patience is over, and when this call must be. */
+    private final Deadline patient;
+
+    private final Deadline end;
+
+    /** Whether it waited in the queue for a lock that was free. */
+    private boolean waitedInVain;
+
+    /** The last refusal, and when it was read. */
+    private long rest;
+
+    private long restRead;
+
+    AdvisoryAcquisition(
+            AdvisoryDialect dialect,
+            BackendContext context,
+            AdvisorySessions sessions,
+            Claims claims,
+            AdvisoryRenewalBatch renewal,
+            Claim claim,
+            Duration patience) {
+        this.dialect = dialect;
+        this.context = context;
+        this.sessions = sessions;
+        this.claims = claims;
+        this.renewal = renewal;
+        this.claim = claim;
+        lease = Dialect.leaseMillis(dialect, claim);
+        name = StoredLayout.encode(claim.name());
+        tried = "acquire " + name;
+        key = dialect.key(name);
+        patient = Deadline.after(patience);
+        end = patient.plus(sessions.callNanos());
+    }
+
+    /**
+     * Waits in the server's queue, where eight of a client may; who finds no place is told to come again.
+     *
+     * <p>A grant that was made before an interrupt was seen is answered all the same. Else an interrupt leaves nothing: the
+     * row is written only after the wait, and the session that waited is closed.
+     */
+    Attempt run() throws InterruptedException {
+
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        while (true) {
+            ClaimState state = claims.getOrCreate(claim);
+            // Without a look at interrupts where nobody has it: it would be left behind.
+            if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
+                throw Failures.timeout(dialect, tried, "another call for this claim takes too long", "ask again", true);
+            }
+            try {
+                // It may have been taken out while we waited for the turn.
+                if (claims.get(claim) == state) {
+                    return run(state);
+                }
+            } finally {
+                if (!state.isGranted()) {
+                    claims.leave(claim, state);
+                }
+                state.turn().unlock();
+            }
+        }
+    }
+
+    private Attempt run(ClaimState state) throws InterruptedException {
+        if (state.isGranted()) {
+            Grant had = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
+            Kept kept = renewal.renew(state, key, had, sessions.callEnd());
+            if (kept.lease() == Kept.UNKNOWN) {
+                throw Failures.timeout(dialect, tried, "its row cannot be renewed now", "ask again", true);
+            }
+            if (kept.lease() > 0) {
+                return Attempt.granted(claim.granted(Duration.ofMillis(kept.lease()), state.token(), state.since()));
+            }
+            state.ended();
+        }
+        claims.admit(state, patient, tried);
+        long nap = AdvisorySessions.FIRST_NAP;
+        SQLException busy = null;
+        while (true) {
+            AdvisorySession session = null;
+            try {
+                sessions.requireOpen(tried);
+                session = sessions.borrow(lease, end);
+                state.uses(session);
+                Attempt attempt = attempt(state, session);
+                if (attempt != null) {
+                    return attempt;
+                }
+                continue;
+            } catch (SQLException e) {
+                sessions.discard(session);
+                sessions.requireOpen(tried);
+                if (dialect.isBroken(e)) {
+                    sessions.closeIdle();
+                }
+                boolean inTime = end.left() > Math.min(dialect.leastNanos(), sessions.callNanos() / 2) + nap;
+                if (!dialect.isBusy(e) || !inTime) {
+                    // What the last connection had no time for says less than why one was asked for again.
+                    SQLException why = busy != null && session == null && !inTime ? busy : e;
+                    throw Failures.of(dialect, tried, why, session != null && dialect.mayHaveTakenEffect(e));
+                }
+                busy = e;
+            } catch (RuntimeException | InterruptedException e) {
+                sessions.discard(session);
+                throw e;
+            } finally {
+                state.uses(null);
+            }
+            System.getLogger(AdvisoryAcquisition.class.getName()).log(System.Logger.Level.DEBUG, tried, busy);
+            TimeUnit.NANOSECONDS.sleep(nap / 2 + ThreadLocalRandom.current().nextLong(nap));
+            nap = Math.min(2 * nap, AdvisorySessions.LONGEST_NAP);
+        }
+    }
+
+    /** One try. Null to try again with another session, because this one is in doubt; it was closed then. */
+    private @Nullable Attempt attempt(ClaimState state, AdvisorySession session)
+            throws SQLException, InterruptedException {
+        sessions.limit(session, end);
+        // Before the send: the lease counts from the request that started it.
+        long since = context.nanoTime();
+        Taken taken = dialect.take(session.db(), key, name, claim.owner(), lease);
+        if (taken.token() != null) {
+            return granted(state, session, taken.token(), since);
+        }
+        if (taken.had()) {
+            return withKey(state, session);
+        }
+        Row row = look(session);
+        boolean place = patient.left() >= SHORTEST_WAIT && claims.tryStartWaiting();
+        try {
+            for (long nap = AdvisorySessions.FIRST_NAP / 4;
+                    !place && nap <= 2 * AdvisorySessions.FIRST_NAP && free(row);
+                    nap *= 2) {
+                // Who has the key is about to write the row, or has cleared it and is about to give the key up: a
+                // moment for him.
+                TimeUnit.NANOSECONDS.sleep(nap);
+                sessions.limit(session, end);
+                since = context.nanoTime();
+                taken = dialect.take(session.db(), key, name, claim.owner(), lease);
+                if (taken.token() != null) {
+                    return granted(state, session, taken.token(), since);
+                }
+                if (taken.had()) {
+                    return withKey(state, session);
+                }
+                row = look(session);
+            }
+            if (open(row, !place || waitedInVain)) {
+                // Nobody holds it, and the server has not yet taken the key from a session that is dead or cut
+                // off. Or the grant is ours, and its answer got lost together with its session.
+                since = context.nanoTime();
+                Long token = takeRow(dialect.statements().acquire(), session);
+                if (token != null) {
+                    sessions.giveBack(state, session);
+                    return granted(state, null, token, since);
+                }
+                row = look(session);
+            }
+            if (!place) {
+                sessions.giveBack(state, session);
+                return held(row);
+            }
+            note(row);
+            long wait = Math.min(patient.left(), free(row) ? LONGEST_PASSING : LONGEST_WAIT);
+            if (!await(session, Math.max(wait, SHORTEST_WAIT))) {
+                // Whether it got the key at the last moment is not known.
+                sessions.discard(session);
+                waitedInVain = free(row);
+                return patient.left() < SHORTEST_WAIT ? held() : null;
+            }
+        } finally {
+            if (place) {
+                claims.stopWaiting();
+            }
+        }
+        sessions.limit(session, end);
+        since = context.nanoTime();
+        Long token = takeRow(dialect.acquireWithKey(session.db()), session);
+        return token != null ? granted(state, session, token, since) : withKey(state, session);
+    }
+
+    private boolean free(@Nullable Row row) {
+        return row == null || row.owner == null;
+    }
+
+    /** Whether it is for this claim to take, whoever has the key: free, ended, or its own. */
+    private boolean open(@Nullable Row row, boolean evenIfFree) {
+        if (row == null || row.owner == null) {
+            return evenIfFree;
+        }
+        return !row.live() || row.owner.equals(claim.owner());
+    }
+
+    /** The session has the key, and the row has an owner who has lost it: its lease is waited out, the key in hand. */
+    private Attempt withKey(ClaimState state, AdvisorySession session) throws SQLException, InterruptedException {
+        while (true) {
+            sessions.requireOpen(tried);
+            sessions.limit(session, end);
+            Row row = look(session);
+            if (open(row, true)) {
+                long since = context.nanoTime();
+                Long token = takeRow(dialect.acquireWithKey(session.db()), session);
+                if (token != null) {
+                    return granted(state, session, token, since);
+                }
+            }
+            long left = patient.left();
+            if (left <= 0) {
+                if (dialect.unlock(session.db(), key)) {
+                    sessions.giveBack(state, session);
+                } else {
+                    sessions.discard(session);
+                }
+                return held(row);
+            }
+            // The session is so never idle for long. With the owner's next renewal it begins anew.
+            long rest = row == null ? 0 : TimeUnit.MILLISECONDS.toNanos(row.rest + 1);
+            long shortest = Math.min(TimeUnit.MILLISECONDS.toNanos(1), left);
+            long longest = Math.min(left, Math.min(GLANCE, TimeUnit.MILLISECONDS.toNanos(lease) / 4));
+            TimeUnit.NANOSECONDS.sleep(Math.max(shortest, Math.min(rest, longest)));
+        }
+    }
+
+    /** True if the session has the key now. */
+    private boolean await(AdvisorySession session, long nanos) throws SQLException, InterruptedException {
+        session.db().session.limit(nanos + sessions.callNanos());
+        CompletableFuture<Boolean> had = new CompletableFuture<>();
+        try {
+            sessions.threads().execute(() -> {
+                try {
+                    dialect.await(session.db(), key, Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos)));
+                    had.complete(true);
+                } catch (Throwable e) {
+                    had.completeExceptionally(e);
+                }
+            });
+        } catch (RejectedExecutionException e) {
+            throw Failures.closed(dialect, tried);
+        }
+        try {
+            return had.get(nanos + sessions.callNanos(), TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+            session.abort();
+            throw e;
+        } catch (TimeoutException e) {
+            session.abort();
+            throw new SQLException("the server gave no answer while it was waited for", "08006", e);
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof SQLException cause) {
+                if (dialect.isBusy(cause)) {
+                    return false;
+                }
+                throw cause;
+            }
+            throw new SQLException("no answer (" + e.getCause() + ")", "08006", e);
+        }
+    }
+
+    private @Nullable Long takeRow(String sql, AdvisorySession session) throws SQLException {
+        // Tokens are positive: 0 stands for NULL.
+        List<Long> tokens =
+                session.db().change(sql, r -> r.getLong(1), dialect.acquireParameters(name, claim.owner(), lease));
+        return tokens.isEmpty() || tokens.get(0) == 0 ? null : tokens.get(0);
+    }
+
+    private @Nullable Row look(AdvisorySession session) throws SQLException {
+        Row row = sessions.look(session, tried, name);
+        if (row != null && row.live() && row.rest > row.lease + 1) {
+            // Nobody was ever promised more: the clock was set back since. Its own end would come late by as much.
+            session.db().change(dialect.statements().clamp(), r -> true, name, String.valueOf(row.owner));
+            return sessions.look(session, tried, name);
+        }
+        return row;
+    }
+
+    private Attempt granted(ClaimState state, @Nullable AdvisorySession session, long token, long since) {
+        state.granted(session, token);
+        state.confirmed(since, lease, dialect.guarantees());
+        if (session != null) {
+            sessions.sweepIn(session.longestIdle());
+        }
+        return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, since));
+    }
+
+    private void note(@Nullable Row row) {
+        rest = row != null && row.live() ? TimeUnit.MILLISECONDS.toNanos(row.rest) : 0;
+        restRead = System.nanoTime();
+    }
+
+    private Attempt held(@Nullable Row row) {
+        note(row);
+        return held();
+    }
+
+    private Attempt held() {
+        return Attempt.held(PAUSE, Duration.ofNanos(Math.max(0, rest - (System.nanoTime() - restRead))));
+    }
+}

@@ -1,0 +1,97 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
+import dev.mortise.lock.spi.Claim;
+import java.sql.SQLException;
+import java.util.concurrent.TimeUnit;
+
+/** Clears an advisory claim's row and gives up its advisory lock. Thread-safe. */
+final class AdvisoryRelease {
+    /** How long a release waits for another call of its claim before it breaks that one's connection. */
+    private static final long GRACE = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private final AdvisoryDialect dialect;
+    private final AdvisorySessions sessions;
+    private final Claims claims;
+
+    AdvisoryRelease(AdvisoryDialect dialect, AdvisorySessions sessions, Claims claims) {
+        this.dialect = dialect;
+        this.sessions = sessions;
+        this.claims = claims;
+    }
+
+    boolean release(Claim claim) {
+        String name = StoredLayout.encode(claim.name());
+        Deadline end = sessions.callEnd();
+        ClaimState state = claims.get(claim);
+        if (state != null) {
+            if (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
+                // It would end by itself, but late. What it has sent is then overtaken by nothing of this session's.
+                state.breakOff();
+                if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
+                    throw Failures.timeout(
+                            dialect,
+                            "release " + name,
+                            "another call for this claim takes too long",
+                            "ask again",
+                            false);
+                }
+            }
+            try {
+                if (state.isGranted()) {
+                    return release(claim, name, state, end);
+                }
+            } finally {
+                state.turn().unlock();
+            }
+        }
+        return clear(claim, name, end);
+    }
+
+    private boolean release(Claim claim, String name, ClaimState state, Deadline end) {
+        AdvisorySession session = state.session();
+        state.setSession(null);
+        SQLException failure = null;
+        boolean effect = false;
+        if (session != null && state.isOver()) {
+            // It may break under the statement; and nobody would know what came of that.
+            sessions.discard(session);
+            session = null;
+        }
+        try {
+            if (session != null) {
+                sessions.requireOpen("release " + name);
+                state.uses(session);
+                sessions.limit(session, end);
+                Released released = dialect.release(session.db(), dialect.key(name), name, claim.owner());
+                if (released.unlocked()) {
+                    sessions.giveBack(state, session);
+                } else {
+                    sessions.discard(session);
+                }
+                return released.live();
+            }
+        } catch (SQLException e) {
+            sessions.discard(session);
+            failure = e;
+            effect = dialect.mayHaveTakenEffect(e);
+        } finally {
+            state.uses(null);
+            claims.leave(claim, state);
+        }
+        // Its session is closed, or was lost before.
+        boolean live = clear(claim, name, end);
+        if (!live && effect && failure != null) {
+            // The first request may have ended it, or not: this one found nothing. Asked again the answer is no.
+            throw Failures.of(dialect, "release " + name, failure, true);
+        }
+        return live;
+    }
+
+    /** Clears the row for this owner over any session. */
+    private boolean clear(Claim claim, String name, Deadline end) {
+        return sessions.uninterrupted(
+                "release " + name, true, end, session -> dialect.release(session.db(), name, claim.owner()));
+    }
+}

@@ -1,0 +1,27 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.StoreFailure;
+import java.sql.SQLException;
+
+/** Turns a driver's errors into exceptions for callers. The error-code tables are in each {@link Dialect}. */
+final class Failures {
+    private Failures() {}
+
+    /** A failed statement or connection attempt. */
+    static LockStoreException of(Dialect dialect, String tried, SQLException error, boolean effect) {
+        StoreFailure failure = dialect.isBusy(error) || dialect.isBroken(error)
+                ? StoreFailure.unavailable(dialect.what(error), dialect.advice(error), effect, error)
+                : new StoreFailure(dialect.what(error), dialect.advice(error), effect, error);
+        return failure.toException(dialect.store(), tried);
+    }
+
+    /** A timeout inside the client, such as a wait for a free connection. */
+    static LockStoreException timeout(Dialect dialect, String tried, String what, String advice, boolean effect) {
+        return StoreFailure.unavailable(what, advice, effect, null).toException(dialect.store(), tried);
+    }
+
+    static LockStoreException closed(Dialect dialect, String tried) {
+        return StoreFailure.closed().toException(dialect.store(), tried);
+    }
+}

@@ -1,0 +1,156 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.jdbc.TableConnections.Call;
+import dev.mortise.lock.jdbc.TableConnections.Effect;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+
+/** Acquire and adopt for strategy {@code table}: one conditional statement each. Thread-safe. */
+final class TableAcquisition {
+    /** How soon a loser may come back: about the time of a commit. The caller lengthens it from try to try. */
+    private static final Duration PAUSE = Duration.ofMillis(5);
+
+    /** How many names seen held are remembered. Forgetting one costs a statement that writes nothing. */
+    private static final int REMEMBERED = 1024;
+
+    /**
+     * Names that a try lately found held. The next try looks before it writes: a write that loses waits for the lock
+     * on the whole database, for nothing.
+     */
+    private final Set<String> heldLately = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
+
+    /** Names that this client released lately, and that it has not seen held since. */
+    private final Set<String> freeLately = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
+
+    private final Dialect dialect;
+    private final TableConnections connections;
+
+    TableAcquisition(Dialect dialect, TableConnections connections) {
+        this.dialect = dialect;
+        this.connections = connections;
+    }
+
+    /**
+     * Does not wait for a release: the database cannot tell of one. Waits only for its turn to write, at most for the
+     * patience and the call timeout together.
+     *
+     * <p>An interrupt during that wait leaves nothing of this call, because nothing was written yet; one that comes
+     * while a statement runs is left to the caller, together with the answer.
+     */
+    Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+        long lease = Dialect.leaseMillis(dialect, claim);
+        String name = StoredLayout.encode(claim.name());
+        String tried = "acquire " + name;
+        Call call = connections.forAcquire(patience);
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        if (heldLately.contains(name)) {
+            Row row = connections.look(tried, name, call);
+            // Our own row is one whose grant got lost on the way: ask for it again.
+            if (row != null && row.live() && !claim.owner().equals(row.owner)) {
+                return held(tried, name, row, call);
+            }
+        }
+        String acquire = freeLately.remove(name)
+                ? dialect.acquireAtOnce()
+                : dialect.statements().acquire();
+        Optional<Grant> grant = connections.send(tried, Effect.WRITE, call, (db, since) -> {
+            List<Long> tokens = db.change(
+                    acquire,
+                    // Tokens are positive: 0 stands for NULL.
+                    r -> r.getLong(1),
+                    dialect.acquireParameters(name, claim.owner(), lease));
+            return tokens.stream()
+                    .filter(token -> token > 0)
+                    .findFirst()
+                    .map(token -> claim.granted(Duration.ofMillis(lease), token, since));
+        });
+        if (grant.isPresent()) {
+            heldLately.remove(name);
+            return Attempt.granted(grant.get());
+        }
+        Row row = connections.look(tried, name, call);
+        if (row == null || !row.live()) {
+            // It has ended since: the caller may come back at once.
+            return Attempt.held(PAUSE, Duration.ZERO);
+        }
+        heldLately.add(name);
+        return held(tried, name, row, call);
+    }
+
+    private Attempt held(String tried, String name, Row row, Call call) throws InterruptedException {
+        long rest = row.rest;
+        if (rest > row.lease + 1) {
+            // No holder was ever promised more than one lease from now, so the clock was set back after that row was
+            // written. Its own end would come late by as much, after a year's step a year. Cut to one lease it comes
+            // after its holder's deadline all the same, and holders who live move it with their next renewal.
+            connections.send(
+                    tried,
+                    Effect.NONE,
+                    call,
+                    (db, since) -> db.change(dialect.statements().clamp(), r -> true, name, String.valueOf(row.owner)));
+            rest = row.lease + 1;
+        }
+        return Attempt.held(PAUSE, Duration.ofMillis(rest));
+    }
+
+    Optional<Grant> adopt(Grant held, Claim heir) {
+        if (!held.name().equals(heir.name())) {
+            throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
+        }
+        long lease = Dialect.leaseMillis(dialect, heir);
+        String name = StoredLayout.encode(heir.name());
+        String tried = "adopt " + name;
+        return connections.uninterrupted(call -> {
+            Optional<Grant> grant = connections.send(
+                    tried,
+                    Effect.WRITE,
+                    call,
+                    (db, since) -> db
+                            .change(
+                                    dialect.statements().adopt(),
+                                    r -> r.getLong(1),
+                                    name,
+                                    held.owner(),
+                                    held.token(),
+                                    heir.owner(),
+                                    lease)
+                            .stream()
+                            .findFirst()
+                            .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
+            if (grant.isEmpty()) {
+                // Only to refuse a row that is not ours to judge.
+                connections.look(tried, name, call);
+            }
+            return grant;
+        });
+    }
+
+    void onReleased(String encodedName) {
+        freeLately.add(encodedName);
+    }
+
+    /** For tests: how many names are remembered as held. */
+    int remembered() {
+        return Math.max(heldLately.size(), freeLately.size());
+    }
+
+    @SuppressWarnings("serial") // Nobody serializes it.
+    private static Map<String, Boolean> lru() {
+        return new LinkedHashMap<>(16, 0.75f, true) {
+            @Override
+            protected boolean removeEldestEntry(Map.Entry<String, Boolean> eldest) {
+                return size() > REMEMBERED;
+            }
+        };
+    }
+}

@@ -1,0 +1,300 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.BackendContext;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Deque;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs the statements of strategy {@code table} on pooled connections, and retries while the database is busy.
+ * Thread-safe.
+ *
+ * <p>A call has a connection for one statement, never while it waits to retry. Where statements can block on a row,
+ * renewals and releases have reserved connections. All waits end at the deadline or at {@link #close}.
+ */
+final class TableConnections {
+    /**
+     * Sleeps before the next try to write: SQLite has no queue for its write lock, so whoever asks more often gets it
+     * sooner. Short at first, because others mostly keep it for one commit.
+     */
+    private static final long FIRST_SLEEP = TimeUnit.MICROSECONDS.toNanos(200);
+
+    private static final long LONGEST_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+
+    /** To connect takes longer than to write, and is in the way of others who connect: so these are longer, too. */
+    private static final long FIRST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+
+    private static final long LONGEST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(200);
+
+    /** Of the sessions, where there are several, so many for renewals alone, and as many for releases and the like. */
+    private static final int RESERVED = 2;
+
+    /**
+     * How long a statement may wait inside of the database for somebody else's lock, in milliseconds, before it is tried
+     * again: so that an interrupt, a close and the end of the patience are noticed, and the session is free for others.
+     */
+    static final long LONGEST_WAIT = 250;
+
+    /** A session that was not used for longer is tried before it is used. */
+    private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
+
+    /** Sessions that nobody uses now, the latest used first; at most as many as the lanes let through. */
+    private final Deque<Connected> idle = new ConcurrentLinkedDeque<>();
+
+    private final Lane acquires;
+    private final Lane renewals;
+    private final Lane others;
+
+    /** Whether there has been a session. */
+    private volatile boolean again;
+
+    private volatile boolean closed;
+    private final Dialect dialect;
+    private final BackendContext context;
+
+    TableConnections(Dialect dialect, BackendContext context) {
+        this.dialect = dialect;
+        this.context = context;
+        int sessions = dialect.sessions();
+        acquires = new Lane(Math.max(1, sessions - 2 * RESERVED));
+        renewals = sessions == 1 ? acquires : new Lane(RESERVED);
+        others = sessions == 1 ? acquires : new Lane(RESERVED);
+    }
+
+    /** An interruptible call that may wait for the patience plus the call timeout. */
+    Call forAcquire(Duration patience) {
+        return new Call(acquires, Deadline.after(patience).plus(Nanos.of(context.callTimeout())));
+    }
+
+    <T> T forRenewal(Steps<T> steps) {
+        return uninterrupted(renewals, steps);
+    }
+
+    <T> T uninterrupted(Steps<T> steps) {
+        return uninterrupted(others, steps);
+    }
+
+    <T> T uninterrupted(String tried, Effect effect, Work<T> work) {
+        return uninterrupted(call -> send(tried, effect, call, work));
+    }
+
+    private <T> T uninterrupted(Lane lane, Steps<T> steps) {
+        try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+            return steps.run(new Call(lane, deadline));
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** A row of our format and strategy, or null if the name has none. */
+    @Nullable
+    Row look(String tried, String name, Call call) throws InterruptedException {
+        List<Row> rows = send(
+                tried,
+                Effect.NONE,
+                call,
+                (db, since) -> db.query(dialect.statements().look(), Row::new, name));
+        return StoredLayout.ownRow(rows, dialect, tried);
+    }
+
+    /** Does the work in its turn, again and again while the database is busy with others, until the wait is over. */
+    <T> T send(String tried, Effect effect, Call call, Work<T> work) throws InterruptedException {
+        long sleep = FIRST_SLEEP;
+        long openingSleep = FIRST_OPENING_SLEEP;
+        while (true) {
+            if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
+                throw closed
+                        ? Failures.closed(dialect, tried)
+                        : Failures.timeout(
+                                dialect,
+                                tried,
+                                "other calls of this client kept the connection for too long",
+                                dialect.sessions() == 1
+                                        ? "look for a slow or hanging disk"
+                                        : "look for a slow or hanging server, and for who keeps rows locked",
+                                false);
+            }
+            Busy busy;
+            try {
+                return attempt(tried, effect, call, work);
+            } catch (Busy e) {
+                busy = e;
+            } finally {
+                call.lane.turns.release();
+            }
+            long nap = busy.opening ? openingSleep : sleep;
+            // Between a half and one and a half, so that clients do not march in step.
+            long least = Math.min(dialect.leastNanos(), context.callTimeout().toNanos() / 2);
+            if (limit(call) <= least || call.deadline.isOver()) {
+                throw Failures.of(dialect, tried, busy.cause, false);
+            }
+            call.deadline.pause(nap / 2 + ThreadLocalRandom.current().nextLong(nap));
+            if (busy.opening) {
+                openingSleep = Math.min(openingSleep * 2, LONGEST_OPENING_SLEEP);
+            } else {
+                sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP);
+            }
+        }
+    }
+
+    private <T> T attempt(String tried, Effect effect, Call call, Work<T> work) throws Busy {
+        boolean sent = false;
+        Connected db = null;
+        boolean keep = false;
+        try {
+            if (closed) {
+                throw Failures.closed(dialect, tried);
+            }
+            db = session(call);
+            db.session.limit(limit(call));
+            // Half of what is left: the database gives a wait up, and says so, before we do.
+            db.waits = dialect.limitsWaits() ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000)) : 0;
+            sent = true;
+            T answer;
+            try {
+                // Before the send, and anew for every one: the lease counts from the request that started it.
+                Connected using = db;
+                answer = using.session.run(() -> work.on(using, context.nanoTime()));
+            } catch (SQLException e) {
+                if (dialect.isBusy(e)) {
+                    // A store that has been moved away can be busy for ever.
+                    db.session.requireSameStore();
+                }
+                throw e;
+            }
+            db.session.requireSameStore();
+            keep = true;
+            return answer;
+        } catch (SQLException e) {
+            if (dialect.isBroken(e)) {
+                closeIdle();
+            }
+            if (dialect.isBusy(e)) {
+                keep = !dialect.isBroken(e);
+                throw new Busy(e, !sent);
+            }
+            if (dialect.isBroken(e) && call.lane == renewals && db != null && db.used != 0) {
+                // The session may have been dead for long. Over a new one, within the same limit.
+                throw new Busy(e, false);
+            }
+            throw Failures.of(dialect, tried, e, sent && effect == Effect.WRITE && dialect.mayHaveTakenEffect(e));
+        } finally {
+            if (db != null) {
+                giveBack(db, keep);
+            }
+        }
+    }
+
+    /** A session that works as far as is known. */
+    private Connected session(Call call) throws SQLException {
+        for (Connected db = idle.poll(); db != null; db = idle.poll()) {
+            // A renewal that fails can be sent again.
+            if (System.nanoTime() - db.used < FRESH || call.lane == renewals) {
+                return db;
+            }
+            try {
+                db.session.limit(limit(call));
+                db.session.requireAlive();
+                return db;
+            } catch (SQLException e) {
+                System.getLogger(TableConnections.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
+                db.close();
+            }
+        }
+        Connected db = new Connected(dialect.open(again, limit(call)));
+        again = true;
+        return db;
+    }
+
+    private void giveBack(Connected db, boolean keep) {
+        if (!keep || !dialect.keepsSessions()) {
+            db.close();
+            return;
+        }
+        db.used = System.nanoTime();
+        idle.push(db);
+        if (closed) {
+            closeIdle();
+        }
+    }
+
+    /** The time limit of the next statement; positive. */
+    private long limit(Call call) {
+        return Math.max(1, call.deadline.part(context.callTimeout()).left());
+    }
+
+    void close() {
+        closed = true;
+        closeIdle();
+        try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+            for (Lane lane : new LinkedHashSet<>(List.of(acquires, renewals, others))) {
+                // A call that outlasts this wait closes its own connection.
+                if (deadline.awaitUninterruptibly(
+                        (timeout, unit) -> lane.turns.tryAcquire(lane.width, timeout, unit))) {
+                    lane.turns.release(lane.width);
+                }
+            }
+        }
+        closeIdle();
+    }
+
+    private void closeIdle() {
+        for (Connected db = idle.poll(); db != null; db = idle.poll()) {
+            db.close();
+        }
+    }
+
+    /** One SPI call, which may send several statements. */
+    record Call(Lane lane, Deadline deadline) {}
+
+    interface Steps<T> {
+        T run(Call call) throws InterruptedException;
+    }
+
+    /** The calls that share some of the sessions. Fair, so that nobody is overtaken for ever. */
+    static final class Lane {
+        private final int width;
+        private final Semaphore turns;
+
+        Lane(int width) {
+            this.width = width;
+            turns = new Semaphore(width, true);
+        }
+    }
+
+    enum Effect {
+        /** Reads, or writes what needs no undoing. */
+        NONE,
+        WRITE
+    }
+
+    interface Work<T> {
+        /**
+         * Runs the statement. {@code since} is the ticker before the send.
+         */
+        T on(Connected db, long since) throws SQLException;
+    }
+
+    /** Somebody else's write is in the way. Without a stack: it is made often, and caught at once. */
+    private static final class Busy extends Exception {
+        private static final long serialVersionUID = 1;
+
+        private final SQLException cause;
+        private final boolean opening;
+
+        Busy(SQLException cause, boolean opening) {
+            super(null, cause, false, false);
+            this.cause = cause;
+            this.opening = opening;
+        }
+    }
+}

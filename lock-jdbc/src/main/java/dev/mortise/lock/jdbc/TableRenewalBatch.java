@@ -1,0 +1,138 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.jdbc.TableConnections.Call;
+import dev.mortise.lock.jdbc.TableConnections.Effect;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Renewal;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Renews the rows of strategy {@code table}, many in one statement. */
+final class TableRenewalBatch {
+    private final Dialect dialect;
+    private final TableConnections connections;
+
+    TableRenewalBatch(Dialect dialect, TableConnections connections) {
+        this.dialect = dialect;
+        this.connections = connections;
+    }
+
+    Renewal renew(Collection<Grant> all) {
+        return connections.forRenewal(call -> renew(all, call));
+    }
+
+    private Renewal renew(Collection<Grant> grants, Call call) throws InterruptedException {
+        Map<String, Grant> asked = new LinkedHashMap<>();
+        grants.forEach(grant -> asked.put(key(StoredLayout.encode(grant.name()), grant.owner(), grant.token()), grant));
+        List<Grant> live = new ArrayList<>();
+        List<Grant> ended = new ArrayList<>();
+        List<String> keys = new ArrayList<>(asked.keySet());
+
+        for (int from = 0; from < keys.size(); from += dialect.largestBatch()) {
+            List<String> batch = keys.subList(from, Math.min(keys.size(), from + dialect.largestBatch()));
+            try {
+                renew(batch, asked, call, live, ended);
+            } catch (LockStoreException e) {
+                if (from == 0) {
+                    throw e;
+                }
+                // What the batches before this one told is known; the rest is in neither list.
+                break;
+            }
+        }
+        return Renewal.of(live, ended);
+    }
+
+    private void renew(List<String> keys, Map<String, Grant> asked, Call call, List<Grant> live, List<Grant> ended)
+            throws InterruptedException {
+        Set<String> silent = new LinkedHashSet<>(keys);
+        ask(dialect::renew, silent, asked, call, live, ended);
+        if (dialect.silenceMeansEnded()) {
+            // The statement was one, and has committed: what it did not find live had ended by then.
+            silent.forEach(key -> ended.add(grant(asked, key)));
+        } else if (!silent.isEmpty()) {
+            // Somebody had these rows locked, mostly for a commit. Once more; what is silent then is unknown.
+            try {
+                ask(dialect::ended, silent, asked, call, live, ended);
+                ask(dialect::renew, silent, asked, call, live, ended);
+            } catch (LockStoreException e) {
+                System.getLogger(TableRenewalBatch.class.getName())
+                        .log(System.Logger.Level.DEBUG, "renew once more", e);
+            }
+        }
+    }
+
+    /** One statement at most. Takes from the keys those that it got an answer for. */
+    private void ask(
+            Function<List<Grant>, Dialect.@Nullable Query> question,
+            Set<String> keys,
+            Map<String, Grant> asked,
+            Call call,
+            List<Grant> live,
+            List<Grant> ended)
+            throws InterruptedException {
+        if (keys.isEmpty()) {
+            return;
+        }
+        List<Grant> grants = keys.stream().map(key -> grant(asked, key)).collect(Collectors.toList());
+        Dialect.Query query = question.apply(grants);
+        if (query == null) {
+            return;
+        }
+        String tried = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
+        List<Renewed> answers = connections.send(
+                tried,
+                Effect.WRITE,
+                call,
+                (db, since) -> db.query(
+                        query.sql(),
+                        row -> new Renewed(row, since),
+                        query.parameters().toArray()));
+        for (Renewed answer : answers) {
+            if (keys.remove(answer.key)) {
+                Grant grant = grant(asked, answer.key);
+                if (answer.live) {
+                    live.add(grant.renewed(answer.lease, answer.since));
+                } else {
+                    ended.add(grant);
+                }
+            }
+        }
+    }
+
+    private static final class Renewed {
+        private final String key;
+        private final Duration lease;
+        private final boolean live;
+        private final long since;
+
+        Renewed(ResultSet row, long since) throws SQLException {
+            key = key(row.getString(1), row.getString(2), row.getLong(3));
+            lease = Duration.ofMillis(row.getLong(4));
+            live = !row.wasNull();
+            this.since = since;
+        }
+    }
+
+    /** Neither a name in its encoding nor an owner has a space. */
+    private static String key(String name, String owner, long token) {
+        return name + " " + owner + " " + token;
+    }
+
+    private static Grant grant(Map<String, Grant> asked, String key) {
+        return Objects.requireNonNull(asked.get(key), key);
+    }
+}
