@@ -31,20 +31,28 @@ final class FaultRules {
     private static final Set<StoreEvent> CAUSED_BY_THE_KIT =
             EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
 
-    private final Kit kit;
-    private final Store store;
-    private final Guarantees guarantees;
     private final Map<Rule, Found> found = new EnumMap<>(Rule.class);
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
 
+    /** Declared events that cannot be caused on this store, with the reason. */
+    private final Map<StoreEvent, String> notTested = new EnumMap<>(StoreEvent.class);
+
+    private final Store store;
+    private final Settings settings;
+    private final Guarantees guarantees;
+    private final Findings findings;
+    private final Progress progress;
+
+    FaultRules(Store store, Settings settings, Guarantees guarantees, Findings findings, Progress progress) {
+        this.store = store;
+        this.settings = settings;
+        this.guarantees = guarantees;
+        this.findings = findings;
+        this.progress = progress;
+    }
+
     /** The first finding of a rule; what was done, and what happened to the locks that it is about. */
     record Found(String origin, Finding finding, History history) {}
-
-    FaultRules(Kit kit) {
-        this.kit = kit;
-        store = kit.store;
-        guarantees = kit.guarantees();
-    }
 
     static boolean has(Rule rule) {
         return rule.number().startsWith("6.") || rule == Rule.R7_10;
@@ -73,8 +81,8 @@ final class FaultRules {
 
     /** Why a rule was not put to the test. */
     String unseen(Rule rule) {
-        if (!kit.alone) {
-            return "others use this store, and nothing may befall it; not tested: " + kit.notTested.keySet();
+        if (!settings.alone()) {
+            return "others use this store, and nothing may befall it; not tested: " + notTested.keySet();
         }
         if (rule == Rule.R7_10) {
             return "this test setup cannot inject " + Fault.REQUESTS_LATE;
@@ -94,14 +102,14 @@ final class FaultRules {
 
     /** Causes everything that can be caused. */
     void run() throws Exception {
-        if (!kit.alone) {
-            declared().forEach(event -> kit.notTested.put(event, "others use this store"));
+        if (!settings.alone()) {
+            declared().forEach(event -> notTested.put(event, "others use this store"));
             return;
         }
         Set<Fault> possible = EnumSet.noneOf(Fault.class);
         store.faults().ifPresent(faults -> {
             possible.addAll(faults.possible());
-            kit.notTested.putAll(faults.impossible());
+            notTested.putAll(faults.impossible());
         });
         Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
         possible.forEach(fault -> events.add(fault.event()));
@@ -122,7 +130,7 @@ final class FaultRules {
                 }
             }
             if (seldom && !isShown(event)) {
-                kit.notTested.put(event, "caused, and not seen to do the harm that it does now and then");
+                notTested.put(event, "caused, and not seen to do the harm that it does now and then");
             } else {
                 unsafe(event, faults);
             }
@@ -132,7 +140,7 @@ final class FaultRules {
     // ------------------------------------------------------------------------------------- declared, caused, shown
 
     private void declarations(Set<StoreEvent> events) {
-        for (StoreEvent event : kit.notTested.keySet()) {
+        for (StoreEvent event : notTested.keySet()) {
             if (events.contains(event)) {
                 missing(event + " is in Faults.impossible(), and a fault of it in Faults.possible()");
             }
@@ -140,7 +148,7 @@ final class FaultRules {
         tries.merge(Rule.R6_1, CAUSED_BY_THE_KIT.size(), Integer::sum);
         for (StoreEvent event : declared()) {
             tries.merge(Rule.R6_1, 1, Integer::sum);
-            if (!events.contains(event) && !kit.notTested.containsKey(event)) {
+            if (!events.contains(event) && !notTested.containsKey(event)) {
                 List<Fault> own = new ArrayList<>(EnumSet.allOf(Fault.class));
                 own.removeIf(fault -> fault.event() != event);
                 missing(event + " is declared, and no fault of it can be caused here: "
@@ -159,7 +167,7 @@ final class FaultRules {
     private boolean isShown(StoreEvent event) {
         boolean exclusion = guarantees.exclusionSurvives().contains(event);
         boolean tokens = guarantees.tokensSurvive().contains(event);
-        for (Kit.Shown each : kit.shown) {
+        for (Findings.Shown each : findings.shown()) {
             if (each.fault().event() == event) {
                 exclusion |= each.exclusion();
                 tokens |= each.tokens();
@@ -178,12 +186,12 @@ final class FaultRules {
         if (isShown(event)) {
             return;
         }
-        Predicate<Kit.Shown> own = s -> s.fault().event() == event;
+        Predicate<Findings.Shown> own = s -> s.fault().event() == event;
         List<String> held = new ArrayList<>();
-        if (!exclusion && kit.shown.stream().noneMatch(own.and(Kit.Shown::exclusion))) {
+        if (!exclusion && findings.shown().stream().noneMatch(own.and(Findings.Shown::exclusion))) {
             held.add("exclusionSurvives");
         }
-        if (!tokens && kit.shown.stream().noneMatch(own.and(Kit.Shown::tokens))) {
+        if (!tokens && findings.shown().stream().noneMatch(own.and(Findings.Shown::tokens))) {
             held.add("tokensSurvive");
         }
         found.putIfAbsent(
@@ -202,14 +210,12 @@ final class FaultRules {
 
     private void play(@Nullable Fault fault) throws Exception {
         String name = Ordeal.name(fault);
-        kit.progress.accept("  " + name);
+        progress.print("  " + name);
         if (fault != null) {
-            synchronized (kit.caused) {
-                kit.caused.merge(fault, 1, Integer::sum);
-            }
+            findings.addFault(fault);
         }
-        String prefix = kit.prefix + UUID.randomUUID().toString().substring(0, 6) + "-";
-        History history = new Ordeal(store, guarantees, kit.delays, fault, prefix).play();
+        String prefix = settings.prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
+        History history = new Ordeal(store, guarantees, settings.delays(), fault, prefix).play();
         Set<StoreEvent> befell = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
         List<Event> events = history.events();
         for (Finding finding : history.seen()) {
@@ -232,7 +238,7 @@ final class FaultRules {
                     part,
                     lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
                     forgets(guarantees),
-                    Ordeal.grace(kit.delays));
+                    Ordeal.grace(settings.delays()));
             count(verdict, befell);
             for (Finding finding : verdict.findings()) {
                 Rule rule = FaultTable.underOneFault(finding.rule(), befell, guarantees);
@@ -299,7 +305,7 @@ final class FaultRules {
                 lost
                         ? "; an update was lost"
                         : refused ? "; the resource refused the write with the older token, and lost nothing" : "");
-        kit.shown.add(new Kit.Shown(fault, what.toString(), exclusion, tokens, history));
+        findings.addShown(new Findings.Shown(fault, what.toString(), exclusion, tokens, history));
     }
 
     private static Set<String> names(List<Event> events) {

@@ -10,6 +10,7 @@ import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -56,9 +57,10 @@ public abstract class LockTck {
     final void open() throws Exception {
         started = Instant.now();
         began = System.nanoTime();
-        Kit run = Kit.of(store());
-        run.progress = line -> System.out.println("lock-tck, " + getClass().getSimpleName() + ": " + line);
-        kit = run;
+        kit = new Kit(
+                store(),
+                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)),
+                (line, judged) -> System.out.println("lock-tck, " + getClass().getSimpleName() + ": " + line));
     }
 
     @AfterAll
@@ -88,21 +90,20 @@ public abstract class LockTck {
         Instant started = Instant.now();
         long began = System.nanoTime();
         Map<String, String> broken = new LinkedHashMap<>();
-        try (Kit run = Kit.of(store)) {
-            List<Rule> rules = new ArrayList<>();
-            for (String number : numbers) {
-                rules.add(Arrays.stream(Rule.values())
-                        .filter(rule -> rule.number().equals(number))
-                        .findAny()
-                        .orElseThrow(() -> new IllegalArgumentException("numbers: there is no rule " + number)));
+        Set<Rule> rules = EnumSet.allOf(Rule.class);
+        List<String> unknown = new ArrayList<>(Arrays.asList(numbers));
+        rules.forEach(rule -> unknown.removeIf(rule.number()::equals));
+        if (!unknown.isEmpty()) {
+            try (store) {
+                throw new IllegalArgumentException("numbers: there is no rule " + unknown.get(0));
             }
-            if (!rules.isEmpty()) {
-                run.asked = EnumSet.copyOf(rules);
-            }
-            for (Rule rule : run.asked) {
+        }
+        rules.removeIf(rule -> numbers.length > 0 && !List.of(numbers).contains(rule.number()));
+        try (Kit run = new Kit(store, Settings.fromSystemProperties(rules))) {
+            for (Rule rule : rules) {
                 if (rule.scope != Rule.Scope.CLIENT) {
-                    Kit.Result result = run.judge(rule);
-                    if (result.status() == Kit.Status.FAILED) {
+                    RuleResult result = run.judge(rule);
+                    if (result.status() == RuleResult.Status.FAILED) {
                         broken.put(rule.number(), result.message());
                     }
                 }
@@ -115,7 +116,7 @@ public abstract class LockTck {
 
     private static void report(Kit run, String title, String file, Instant started, long began) throws IOException {
         String replay = "mvn test -Dtest=" + title + " '-Dmortise.tck.{}'";
-        new Report(run, title, replay, started, Duration.ofNanos(System.nanoTime() - began))
+        new Report(run.outcome(), title, replay, started, Duration.ofNanos(System.nanoTime() - began))
                 .write(Path.of("target", "lock-tck"), file);
     }
 
@@ -124,7 +125,7 @@ public abstract class LockTck {
         if (run == null) {
             throw new IllegalStateException("there is no store");
         }
-        Kit.Result result = run.judge(rule);
+        RuleResult result = run.judge(rule);
         switch (result.status()) {
             case FAILED -> throw new AssertionError(result.message());
             case SKIPPED ->

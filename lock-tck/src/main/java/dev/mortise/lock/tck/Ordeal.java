@@ -109,8 +109,8 @@ final class Ordeal {
     /** What happened, and what was seen broken by more than the recorded calls. */
     History play() throws Exception {
         Recorder.Client[] before = new Recorder.Client[5];
-        Kit.sideBySide(IntStream.range(0, before.length)
-                .<Kit.Phase>mapToObj(number -> () -> before[number] = connectWhenWell(number))
+        Parallel.run(IntStream.range(0, before.length)
+                .<Parallel.Task>mapToObj(number -> () -> before[number] = connectWhenWell(number))
                 .toList());
         Level level = LOG.getLevel();
         LOG.setLevel(Level.OFF); // That nobody answers is what this is about.

@@ -28,27 +28,28 @@ record Overview(
         Map<String, List<String>> untestedRules,
         Map<StoreEvent, String> untestedEvents) {
 
-    static Overview of(Kit kit) {
-        Guarantees declared = kit.guarantees();
-        boolean broken = kit.results().values().stream().anyMatch(result -> result.status() == Kit.Status.FAILED);
+    static Overview of(RunRecord outcome) {
+        Guarantees declared = outcome.guarantees();
+        boolean broken =
+                outcome.results().values().stream().anyMatch(result -> result.status() == RuleResult.Status.FAILED);
         Optional<Stakes> stakes = Stream.of(Stakes.values())
                 .filter(each -> !broken && declared.consistency().compareTo(each.least()) >= 0)
                 .max(Comparator.naturalOrder());
         Map<StoreEvent, String> events = new EnumMap<>(StoreEvent.class);
         for (StoreEvent event : StoreEvent.values()) {
-            whyUntested(kit, event).ifPresent(reason -> events.put(event, reason));
+            whyUntested(outcome, event).ifPresent(reason -> events.put(event, reason));
         }
-        Optional<String> version = kit.deployment
+        Optional<String> version = outcome.deployment()
                 .version()
-                .or(() -> Optional.ofNullable(kit.store.about().get("version")));
-        return new Overview(kit.deployment.warnings(), version, stakes, declared, untestedRules(kit), events);
+                .or(() -> Optional.ofNullable(outcome.store().about().get("version")));
+        return new Overview(outcome.deployment().warnings(), version, stakes, declared, untestedRules(outcome), events);
     }
 
-    private static Map<String, List<String>> untestedRules(Kit kit) {
+    private static Map<String, List<String>> untestedRules(RunRecord outcome) {
         Map<String, List<String>> rules = new LinkedHashMap<>();
         for (Rule rule : Rule.values()) {
-            Kit.Result result = kit.results().get(rule);
-            if (result == null ? rule.scope != Rule.Scope.CLIENT : result.status() == Kit.Status.SKIPPED) {
+            RuleResult result = outcome.results().get(rule);
+            if (result == null ? rule.scope != Rule.Scope.CLIENT : result.status() == RuleResult.Status.SKIPPED) {
                 rules.computeIfAbsent(
                                 result == null ? "not part of this run" : result.message(), reason -> new ArrayList<>())
                         .add(rule.number());
@@ -57,21 +58,23 @@ record Overview(
         return rules;
     }
 
-    private static Optional<String> whyUntested(Kit kit, StoreEvent event) {
+    private static Optional<String> whyUntested(RunRecord outcome, StoreEvent event) {
         if (event == StoreEvent.RELEASE_AND_EXPIRY) {
-            return kit.playedScenarios() > 0 ? Optional.empty() : Optional.of("no scenario was played");
+            return outcome.findings().playedScenarios() > 0 ? Optional.empty() : Optional.of("no scenario was played");
         }
         if (event == StoreEvent.CLIENT_CRASH) {
-            return kit.killedClients() > 0 ? Optional.empty() : Optional.of("no client process was killed");
+            return outcome.findings().killedClients() > 0
+                    ? Optional.empty()
+                    : Optional.of("no client process was killed");
         }
-        if (kit.caused.keySet().stream().anyMatch(fault -> fault.event() == event)) {
+        if (outcome.findings().caused().keySet().stream().anyMatch(fault -> fault.event() == event)) {
             return Optional.empty();
         }
-        return Optional.of(kit.store
+        return Optional.of(outcome.store()
                 .faults()
                 .map(faults -> faults.impossible().get(event))
                 .orElse(
-                        kit.alone
+                        outcome.settings().alone()
                                 ? "this run injected no such fault"
                                 : "no fault is caused in a store that others use"));
     }

@@ -7,10 +7,9 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
-import dev.mortise.lock.tck.Kit.Evidence;
-import dev.mortise.lock.tck.Kit.Result;
-import dev.mortise.lock.tck.Kit.Shown;
-import dev.mortise.lock.tck.Kit.Status;
+import dev.mortise.lock.tck.Findings.Shown;
+import dev.mortise.lock.tck.RuleResult.Evidence;
+import dev.mortise.lock.tck.RuleResult.Status;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.Reader;
@@ -56,12 +55,12 @@ final class Report {
     private static final Gson GSON =
             new GsonBuilder().setPrettyPrinting().disableHtmlEscaping().create();
 
-    private final Kit kit;
+    private final RunRecord outcome;
     private final String title;
     private final String replay;
     private final Instant started;
     private final Duration took;
-    private final List<Result> results;
+    private final List<RuleResult> results;
     private final Overview overview;
     private final @Nullable String secret;
 
@@ -71,17 +70,17 @@ final class Report {
      * @param title what was run, in a few words
      * @param replay the command that does the same again, where {@code {}} is {@code seed=…} or {@code replay=…}
      */
-    Report(Kit kit, String title, String replay, Instant started, Duration took) {
-        this.kit = kit;
+    Report(RunRecord outcome, String title, String replay, Instant started, Duration took) {
+        this.outcome = outcome;
         this.title = title;
         this.replay = replay;
         this.started = started;
         this.took = took;
-        results = List.copyOf(kit.results().values());
-        overview = Overview.of(kit);
-        secret = kit.store
+        results = List.copyOf(outcome.results().values());
+        overview = Overview.of(outcome);
+        secret = outcome.store()
                 .uri()
-                .flatMap(uri -> StoreUri.parse(uri, kit.store.options()).password())
+                .flatMap(uri -> StoreUri.parse(uri, outcome.store().options()).password())
                 .filter(password -> password.length() >= 4)
                 .orElse(null);
     }
@@ -138,7 +137,7 @@ final class Report {
                 "complete",
                 Stream.of(Rule.values())
                         .filter(rule -> rule.scope != Rule.Scope.CLIENT)
-                        .allMatch(kit.results()::containsKey));
+                        .allMatch(outcome.results()::containsKey));
         all.put(
                 "broken",
                 results.stream()
@@ -154,7 +153,9 @@ final class Report {
         all.put(
                 "eventsNotTested",
                 overview.untestedEvents().keySet().stream().map(Enum::name).toList());
-        all.put("store", page ? entries(kit.store.about()) : kit.store.about());
+        all.put(
+                "store",
+                page ? entries(outcome.store().about()) : outcome.store().about());
         all.put("run", page ? entries(run(true)) : run(false));
         all.put("declared", page ? Map.of("entries", entries(declared(true))) : declared(false));
         all.put(
@@ -176,11 +177,13 @@ final class Report {
                     overview.lines().stream()
                             .map(line -> Map.of("key", line.label(), "value", line.text()))
                             .toList());
-            all.put("unsafe", !kit.shown.isEmpty());
+            all.put("unsafe", !outcome.findings().shown().isEmpty());
             all.put(
                     "pictures",
-                    !kit.shown.isEmpty()
-                            || results.stream().map(Result::evidence).anyMatch(e -> e != null && e.history() != null));
+                    !outcome.findings().shown().isEmpty()
+                            || results.stream()
+                                    .map(RuleResult::evidence)
+                                    .anyMatch(e -> e != null && e.history() != null));
             all.put("summary", summary());
             all.put(
                     "started",
@@ -204,11 +207,11 @@ final class Report {
                 + (warnings == 0 ? "" : ", " + warnings + (warnings == 1 ? " warning" : " warnings"));
     }
 
-    private static long many(Collection<Result> results, Status status) {
+    private static long many(Collection<RuleResult> results, Status status) {
         return results.stream().filter(result -> result.status() == status).count();
     }
 
-    private static Map<String, Object> counts(Collection<Result> results) {
+    private static Map<String, Object> counts(Collection<RuleResult> results) {
         Map<String, Object> counts = new LinkedHashMap<>();
         for (Status status : Status.values()) {
             counts.put(word(status), many(results, status));
@@ -232,7 +235,7 @@ final class Report {
     }
 
     private Map<String, Object> run(boolean page) {
-        Duration lease = kit.delays.shortLease(kit.guarantees(), 1);
+        Duration lease = outcome.settings().delays().shortLease(outcome.guarantees(), 1);
         String machine = Runtime.getRuntime().availableProcessors() + " processors, " + System.getProperty("os.name")
                 + " " + System.getProperty("os.arch");
         Map<String, Object> run = new LinkedHashMap<>();
@@ -240,43 +243,44 @@ final class Report {
             run.put("time", text(took));
             run.put(
                     "of which",
-                    kit.phaseTimes().entrySet().stream()
+                    outcome.phaseTimes().entrySet().stream()
                             .filter(each -> each.getValue().toMillis() >= 10)
                             .map(each -> text(each.getValue()) + " " + each.getKey())
                             .collect(Collectors.joining(", ")));
             run.put(
                     "scenarios",
-                    kit.playedScenarios() + " (" + kit.generatedScenarios() + " generated by jqwik), with leases of "
+                    outcome.findings().playedScenarios() + " ("
+                            + outcome.findings().generatedScenarios() + " generated by jqwik), with leases of "
                             + text(lease) + " at least");
-            run.put("seed", kit.seed);
-            run.put("processes", kit.processes());
+            run.put("seed", outcome.settings().seed());
+            run.put("processes", outcome.findings().processes());
             run.put("machine", machine + ", Java " + Runtime.version());
             return run;
         }
         run.put("started", started.truncatedTo(ChronoUnit.SECONDS).toString());
         run.put("millis", took.toMillis());
         List<Map<String, Object>> phases = new ArrayList<>();
-        kit.phaseTimes().forEach((phase, time) -> {
+        outcome.phaseTimes().forEach((phase, time) -> {
             Map<String, Object> one = new LinkedHashMap<>();
             one.put("phase", phase);
             one.put("millis", time.toMillis());
             phases.add(one);
         });
         run.put("phases", phases);
-        run.put("scenarios", kit.playedScenarios());
-        run.put("generatedScenarios", kit.generatedScenarios());
-        run.put("schedules", kit.playedSchedules());
-        run.put("generatedSchedules", kit.generatedSchedules());
+        run.put("scenarios", outcome.findings().playedScenarios());
+        run.put("generatedScenarios", outcome.findings().generatedScenarios());
+        run.put("schedules", outcome.findings().playedSchedules());
+        run.put("generatedSchedules", outcome.findings().generatedSchedules());
         run.put("leaseMillis", lease.toMillis());
-        run.put("seed", kit.seed);
-        run.put("processes", kit.processes());
+        run.put("seed", outcome.settings().seed());
+        run.put("processes", outcome.findings().processes());
         run.put("machine", machine);
         run.put("java", Runtime.version().toString());
         return run;
     }
 
     private Map<String, Object> declared(boolean page) {
-        Guarantees g = kit.guarantees();
+        Guarantees g = outcome.guarantees();
         Map<String, Object> declared = new LinkedHashMap<>();
         declared.put("consistency", g.consistency().name());
         if (page) {
@@ -294,8 +298,10 @@ final class Report {
             declared.put("longestLeaseMillis", g.longestLease().toMillis());
             declared.put("granularityMillis", g.granularity().toNanos() / 1e6);
         }
-        Set<Duration> leases = new TreeSet<>(
-                List.of(kit.delays.shortLease(g, 1), fit(Duration.ofSeconds(10), g), fit(Duration.ofSeconds(30), g)));
+        Set<Duration> leases = new TreeSet<>(List.of(
+                outcome.settings().delays().shortLease(g, 1),
+                fit(Duration.ofSeconds(10), g),
+                fit(Duration.ofSeconds(30), g)));
         if (page) {
             declared.put(
                     "freed within",
@@ -330,11 +336,11 @@ final class Report {
     private Map<String, Object> event(StoreEvent event, boolean page) {
         Map<String, Object> row = new LinkedHashMap<>();
         row.put("event", event.name());
-        row.put("exclusionSurvives", kit.guarantees().exclusionSurvives().contains(event));
-        row.put("tokensSurvive", kit.guarantees().tokensSurvive().contains(event));
+        row.put("exclusionSurvives", outcome.guarantees().exclusionSurvives().contains(event));
+        row.put("tokensSurvive", outcome.guarantees().tokensSurvive().contains(event));
         List<Map<String, Object>> faults = new ArrayList<>();
         List<String> said = new ArrayList<>();
-        kit.caused.forEach((fault, times) -> {
+        outcome.findings().caused().forEach((fault, times) -> {
             if (fault.event() == event) {
                 Map<String, Object> one = new LinkedHashMap<>();
                 one.put("fault", fault.name());
@@ -347,7 +353,9 @@ final class Report {
         String untested = overview.untestedEvents().get(event);
         String otherwise = untested != null
                 ? "not tested: " + untested
-                : event == StoreEvent.CLIENT_CRASH ? "clients in processes: " + kit.processes() : "in all scenarios";
+                : event == StoreEvent.CLIENT_CRASH
+                        ? "clients in processes: " + outcome.findings().processes()
+                        : "in all scenarios";
         if (page) {
             row.put("name", said(event));
             row.put("faults", said.isEmpty() ? otherwise : String.join(", ", said));
@@ -360,7 +368,7 @@ final class Report {
     private List<Map<String, Object>> chapters(boolean page) {
         List<Map<String, Object>> chapters = new ArrayList<>();
         CHAPTERS.forEach((number, name) -> {
-            List<Result> here = results.stream()
+            List<RuleResult> here = results.stream()
                     .filter(result -> result.rule().number().charAt(0) == number)
                     .toList();
             if (!here.isEmpty()) {
@@ -376,7 +384,7 @@ final class Report {
         return chapters;
     }
 
-    private Map<String, Object> rule(Result result, boolean page) {
+    private Map<String, Object> rule(RuleResult result, boolean page) {
         Map<String, Object> rule = new LinkedHashMap<>();
         rule.put("rule", result.rule().number());
         rule.put("must", result.rule().must);
@@ -421,7 +429,7 @@ final class Report {
         Map<String, Object> failure = new LinkedHashMap<>();
         failure.put("seen", evidence.seen());
         failure.put("lookAt", rule.check);
-        failure.put("seed", kit.seed);
+        failure.put("seed", outcome.settings().seed());
         Scenario scenario = evidence.scenario();
         Scenario foundAs = evidence.foundAs();
         if (scenario != null && foundAs != null) {
@@ -445,7 +453,7 @@ final class Report {
 
     private String replay(@Nullable Scenario scenario) {
         return scenario == null || scenario.steps().isEmpty()
-                ? replay.replace("{}", "seed=" + kit.seed)
+                ? replay.replace("{}", "seed=" + outcome.settings().seed())
                 : replay.replace("{}", "replay=" + scenario.text());
     }
 
@@ -494,7 +502,7 @@ final class Report {
 
     private List<Map<String, Object>> shown(boolean page) {
         List<Map<String, Object>> all = new ArrayList<>();
-        for (Shown each : kit.shown) {
+        for (Shown each : outcome.findings().shown()) {
             Map<String, Object> one = new LinkedHashMap<>();
             one.put("fault", each.fault().name());
             one.put("event", each.fault().event().name());

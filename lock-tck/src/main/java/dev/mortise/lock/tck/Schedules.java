@@ -11,7 +11,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.EnumSet;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -162,17 +161,6 @@ final class Schedules implements AutoCloseable {
 
     static boolean hasFaults(Scenario scenario) {
         return scenario.steps().stream().anyMatch(step -> step.kind() == Step.Kind.FAULT);
-    }
-
-    /** The locks that it is about. */
-    static Set<String> names(History history) {
-        Set<String> names = new HashSet<>();
-        for (Event event : history.events()) {
-            if (event.op() == Event.Op.ACQUIRE) {
-                names.add(event.name());
-            }
-        }
-        return names;
     }
 
     /** What the history shows, as far as what befell the store is declared to be survived. */

@@ -8,6 +8,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -27,12 +28,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TckRun {
     private static final Pattern PREFIX = Pattern.compile("[A-Za-z0-9._~-]{1,24}");
-
-    /** Fewer scenarios at a time than on a store of the kit's own: it may have other things to do. */
-    private static final int WORKERS = 3;
-
-    /** Where leases are long, more of them only wait. Each has three clients, and servers have limits for one address. */
-    private static final int MOST_WORKERS = 12;
 
     private final String uri;
     private final Map<String, String> options;
@@ -160,36 +155,41 @@ public final class TckRun {
         if (processes) {
             store.protects = protects;
         }
-        Kit kit = new Kit(store, Clock.MACHINE, Delays.DEFAULT, seed, scenarios);
-        kit.alone = false;
-        kit.prefix = prefix;
-        kit.withProcesses = processes;
-        kit.longer = length;
-        kit.replay = replay;
+        Settings settings = new Settings(
+                Clock.MACHINE,
+                Delays.DEFAULT,
+                seed,
+                scenarios,
+                prefix,
+                false,
+                EnumSet.allOf(Rule.class),
+                length,
+                replay,
+                processes);
         List<Rule> rules = Stream.of(Rule.values())
                 .filter(rule -> rule.scope != Rule.Scope.CLIENT)
                 .toList();
-        kit.progress = line -> progress.accept(kit.results().size() + "/" + rules.size() + " " + line);
+        Kit kit = new Kit(store, settings, (line, judged) -> progress.accept(judged + "/" + rules.size() + " " + line));
         try (kit) {
             // A store that does not answer is told at once.
-            long longer = kit.delays.shortLease(kit.guarantees(), 1).dividedBy(kit.delays.shortLease());
-            kit.atATime = (int) Math.max(WORKERS, Math.min(MOST_WORKERS, WORKERS * longer));
+            Duration lease = settings.delays().shortLease(kit.guarantees(), 1);
             for (Rule rule : rules) {
                 kit.judge(rule);
             }
-            store.awaitFree(kit.processNames(), kit.delays.shortLease(kit.guarantees(), 1));
+            store.awaitFree(kit.outcome().findings().processNames(), lease);
         } catch (InterruptedException | RuntimeException e) {
             throw e;
         } catch (Exception e) {
             throw new IllegalStateException("the run was ended by " + e, e);
         }
         Duration took = Duration.ofNanos(System.nanoTime() - began);
-        Report report = new Report(kit, "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took);
+        Report report =
+                new Report(kit.outcome(), "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took);
         Path to = folder;
         if (to != null) {
             report.write(to, "report");
         }
-        return new Result(kit, report.overview());
+        return new Result(kit.outcome(), report.overview());
     }
 
     /** What a run found. Immutable. */
@@ -200,9 +200,9 @@ public final class TckRun {
 
         private final List<String> overview;
 
-        private Result(Kit kit, List<String> overview) {
+        private Result(RunRecord outcome, List<String> overview) {
             this.overview = overview;
-            for (Kit.Result each : kit.results().values()) {
+            for (RuleResult each : outcome.results().values()) {
                 String number = each.rule().number();
                 switch (each.status()) {
                     case PASSED -> held.add(number);

@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -64,7 +65,7 @@ class ReportTest {
                 return Optional.of("sketch://me:" + SECRET + "@host");
             }
         };
-        Kit kit = new Kit(store, clock, Delays.DEFAULT, 1, 40);
+        Kit kit = new Kit(store, Settings.dedicated(clock, Delays.DEFAULT, 1, 40, EnumSet.allOf(Rule.class)));
         for (Rule rule : Rule.values()) {
             boolean real = Directed.has(rule) || FaultRules.has(rule) || Unanswered.has(rule);
             if (rule.scope != Rule.Scope.CLIENT && !real) {
@@ -76,7 +77,11 @@ class ReportTest {
 
     private static Report report(Kit kit) {
         return new Report(
-                kit, "A run of " + EVIL, "mvn test '-Dmortise.tck.{}'", Instant.EPOCH, Duration.ofMillis(61_500));
+                kit.outcome(),
+                "A run of " + EVIL,
+                "mvn test '-Dmortise.tck.{}'",
+                Instant.EPOCH,
+                Duration.ofMillis(61_500));
     }
 
     /** Three clients as processes have them: stopped, killed, and through a fault, for some hundreds of calls. */
@@ -113,13 +118,17 @@ class ReportTest {
         try (Kit broken = run(Wrong.NO_CHECK);
                 Kit right = run(null, "<script>alert(2)</script> has no persistence");
                 Browser browser = new Browser(folder)) {
-            broken.shown.add(new Kit.Shown(
-                    Fault.SERVER_KILLED,
-                    "Two held " + EVIL + " at a time; the tokens told them apart.",
-                    true,
-                    false,
-                    manyCalls()));
-            broken.caused.put(Fault.SERVER_KILLED, 3);
+            broken.outcome()
+                    .findings()
+                    .addShown(new Findings.Shown(
+                            Fault.SERVER_KILLED,
+                            "Two held " + EVIL + " at a time; the tokens told them apart.",
+                            true,
+                            false,
+                            manyCalls()));
+            for (int i = 0; i < 3; i++) {
+                broken.outcome().findings().addFault(Fault.SERVER_KILLED);
+            }
             report(broken).write(target, "broken");
             report(right).write(target, "right");
             for (String name : List.of("broken", "right")) {

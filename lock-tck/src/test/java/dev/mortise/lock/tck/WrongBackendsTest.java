@@ -89,22 +89,23 @@ class WrongBackendsTest {
             }
             throw new AssertionError(wrong + " was not found by rule " + wrong.rule + " in " + number + " scenarios");
         }
-        Kit.Result result = inRealTime(wrong);
+        RuleResult result = inRealTime(wrong);
         // A machine that is busy can hide a mistake, never invent one.
-        for (int tries = 1; tries < 3 && result.status() == Kit.Status.PASSED; tries++) {
+        for (int tries = 1; tries < 3 && result.status() == RuleResult.Status.PASSED; tries++) {
             result = inRealTime(wrong);
         }
-        assertThat(result.status()).as(wrong + ", by rule " + wrong.rule).isEqualTo(Kit.Status.FAILED);
+        assertThat(result.status()).as(wrong + ", by rule " + wrong.rule).isEqualTo(RuleResult.Status.FAILED);
         assertThat(result.message())
                 .startsWith("rule " + wrong.rule.number() + ": ")
                 .contains(wrong.rule.must);
         TABLE.row(wrong, wrong.what, wrong.rule.number(), needed(wrong), "");
     }
 
-    private static Kit.Result inRealTime(Wrong wrong) throws Exception {
-        try (Kit kit =
-                new Kit(new SketchStore(Clock.MACHINE, wrong, Duration.ofMillis(3)), Clock.MACHINE, DELAYS, 1, 40)) {
-            kit.asked = EnumSet.of(wrong.rule);
+    private static RuleResult inRealTime(Wrong wrong) throws Exception {
+        try (Kit kit = new Kit(
+                new SketchStore(Clock.MACHINE, wrong, Duration.ofMillis(3)),
+                Settings.dedicated(Clock.MACHINE, DELAYS, 1, 40, EnumSet.of(wrong.rule)))) {
+
             return kit.judge(wrong.rule);
         }
     }

@@ -1,0 +1,65 @@
+package dev.mortise.lock.tck;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.tck.Findings.Failure;
+import dev.mortise.lock.tck.History.Finding;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.function.Predicate;
+
+/** Replays the {@link Shrinker}'s candidates against the store, within one time budget for the whole run. */
+final class FailureShrinker {
+    private Duration shrinking = Duration.ZERO;
+    private final Settings settings;
+    private final ScenarioRunner runner;
+
+    FailureShrinker(Settings settings, ScenarioRunner runner) {
+        this.settings = settings;
+        this.runner = runner;
+    }
+
+    /** Exactly in virtual time; as far as the time goes on a real store, where a failure does not come each time. */
+    Failure shrink(Failure failure) throws InterruptedException {
+        Rule rule = failure.finding().rule();
+        if (failure.scenario().steps().isEmpty()) {
+            return failure;
+        }
+        Failure[] best = {failure};
+        // Whoever breaks many rules wants to read of them, not to wait.
+        Duration most = settings.delays().shrinking(failure.byProcesses());
+        Duration left = settings.delays().shrinking().minus(shrinking);
+        long began = System.nanoTime();
+        long until = began + (left.compareTo(most) < 0 ? left : most).toNanos();
+        Predicate<Scenario> fails = candidate -> {
+            for (int i = 0; i < (settings.clock().isVirtual() || failure.byProcesses() ? 1 : 2); i++) {
+                if (!settings.clock().isVirtual() && System.nanoTime() > until) {
+                    return false;
+                }
+                try {
+                    ScenarioRunner.Played played = runner.again(candidate, failure);
+                    for (Finding finding : played.verdict().findings()) {
+                        if (finding.rule() == rule) {
+                            best[0] = new Failure(
+                                    candidate, failure.lease(), finding, played.history(), failure.byProcesses());
+                            return true;
+                        }
+                    }
+                } catch (IOException | LockStoreException e) {
+                    // No process can be had any more; what was found is evidence all the same.
+                    return false;
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                    return false;
+                }
+            }
+            return false;
+        };
+        long halfTime = began + (until - began) / 2;
+        Shrinker.shrink(failure.scenario(), fails, () -> !settings.clock().isVirtual() && System.nanoTime() > halfTime);
+        shrinking = shrinking.plus(Duration.ofNanos(System.nanoTime() - began));
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        return best[0];
+    }
+}

@@ -1,0 +1,59 @@
+package dev.mortise.lock.tck;
+
+import java.time.Duration;
+import java.util.Collections;
+import java.util.EnumSet;
+import java.util.Set;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The configuration of one run of the kit.
+ *
+ * @param scenarios how many scenarios to generate
+ * @param prefix the start of all lock names
+ * @param alone whether the kit has the store to itself, and so may inject faults and use any name
+ * @param asked the rules to check
+ * @param longer how long to keep generating after the planned scenarios
+ * @param replay the only script to play, or null
+ * @param withProcesses whether to run clients in their own processes too
+ */
+record Settings(
+        Clock clock,
+        Delays delays,
+        long seed,
+        int scenarios,
+        String prefix,
+        boolean alone,
+        Set<Rule> asked,
+        Duration longer,
+        @Nullable String replay,
+        boolean withProcesses) {
+    Settings {
+        asked = Collections.unmodifiableSet(EnumSet.copyOf(asked));
+    }
+
+    static Settings fromSystemProperties(Set<Rule> asked) {
+        return dedicated(
+                Clock.MACHINE,
+                Delays.DEFAULT,
+                Long.getLong("mortise.tck.seed", 1),
+                Integer.getInteger("mortise.tck.scenarios", 120),
+                asked);
+    }
+
+    /** For a store that only the kit uses. */
+    static Settings dedicated(Clock clock, Delays delays, long seed, int scenarios, Set<Rule> asked) {
+        return new Settings(
+                clock,
+                delays,
+                seed,
+                scenarios,
+                "tck-" + UUID.randomUUID().toString().substring(0, 6) + "-",
+                true,
+                asked,
+                Duration.ofMinutes(Long.getLong("mortise.tck.minutes", 0)),
+                System.getProperty("mortise.tck.replay"),
+                true);
+    }
+}
