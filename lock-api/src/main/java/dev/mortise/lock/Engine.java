@@ -218,7 +218,7 @@ final class Engine {
         }
     }
 
-    /** For tests. */
+    /** For tests: the state behind a lease. */
     static Hold holdOf(Lease lease) {
         return ((HeldLease) lease.control()).hold;
     }

@@ -60,7 +60,7 @@ final class EngineContext {
         this.label = label;
         this.turns = Hold.turnsPerClaim(guarantees);
         this.events = new Events(store, listeners, workers.waiting());
-        // With a clock of a test's own, a run that can be repeated.
+        // A fixed seed makes runs in virtual time repeatable.
         this.jitter = time instanceof SystemTime ? new SplittableRandom() : new SplittableRandom(label.hashCode());
         this.alarms = new Alarms(time, this::ring);
     }
@@ -161,7 +161,7 @@ final class EngineContext {
         return label + "~" + BASE64.encodeToString(bits);
     }
 
-    /** What is senseless about a grant, or null. */
+    /** Returns what is invalid about a grant, or null. */
     @Nullable
     String checkGrant(Grant grant, Claim claim) {
         if (!grant.claim().equals(claim)) {
@@ -176,7 +176,7 @@ final class EngineContext {
         return null;
     }
 
-    /** The largest token of the store of which all turns have one. */
+    /** The largest store token that leaves room for all turns. */
     long largestToken() {
         return Long.MAX_VALUE / turns;
     }
@@ -194,7 +194,7 @@ final class EngineContext {
         return !(failure instanceof LockStoreException known) || known.mayHaveTakenEffect();
     }
 
-    /** The time from now within which the store ends this claim by itself, if it is still to arrive there. */
+    /** The time within which the store expires this claim, even if its request is still in flight. */
     long expiryBound(Claim claim) {
         return Nanos.of(guarantees.freedWithin(claim.lease())) + callTimeout;
     }

@@ -26,7 +26,7 @@ final class Handover {
         this.onFreed = onFreed;
     }
 
-    /** The heir of a ticket: kept until the store has answered, so that asking again is asking for the same. */
+    /** The claim that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
     private record Heir(Claim claim, Alarms.Alarm forget) {}
 
     Ticket detach(Hold hold) {
@@ -45,10 +45,10 @@ final class Handover {
             try {
                 before = hold.grant();
                 if (!hold.isActive()) {
-                    continue; // to learn why
+                    continue; // requireHeld throws the reason.
                 }
                 landed = hold.nextRenewal();
-                // At most one renewal of a grant is in flight: where there is one, that one first.
+                // A grant has at most one renewal in flight, so wait for a running one first.
                 if (!hold.isRenewing()) {
                     ours = true;
                     holds.renew(List.of(hold), here);
@@ -120,7 +120,7 @@ final class Handover {
                             held,
                             heir,
                             here,
-                            (grant, error) -> { // a null grant without an error: the ticket is worth nothing
+                            (grant, error) -> { // No grant and no error: the ticket is used or expired.
                                 context.lock();
                                 try {
                                     adopted(ticketText, heir, terms, grant, error, caller, done);
@@ -158,7 +158,7 @@ final class Handover {
         }
         Heir heir = heirs.remove(ticket);
         if (heir == null || !heir.claim().equals(claim)) {
-            done.complete(Optional.empty()); // another thread with the same ticket was answered first, and is the heir
+            done.complete(Optional.empty()); // Another thread adopted the same ticket first.
             return;
         }
         context.alarms().cancel(heir.forget());

@@ -92,7 +92,7 @@ final class HoldTable {
         }
     }
 
-    /** One call for all that is due by now or soon. */
+    /** Renews in one call all holds that are due now or soon. */
     private void renewDue(long now) {
         List<Hold> batch = new ArrayList<>();
         for (Hold hold : List.copyOf(holds.values())) {
@@ -178,7 +178,7 @@ final class HoldTable {
         context.events().tell(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
     }
 
-    /** Takes the hold out of everything; what the store still has of it is the caller's to undo. */
+    /** Removes the hold locally. The caller must release its claim in the store. */
     void end(Hold hold, Hold.State state) {
         holds.remove(hold.claim().name(), hold);
         hold.finish(state, context.alarms());
@@ -287,7 +287,7 @@ final class HoldTable {
         }
     }
 
-    /** What the store says of a holder, with the token that its lease has; of another client's, that of the first turn. */
+    /** Converts the store's token to the lease's token. For another client's claim, that of the first turn. */
     Holder shown(String name, Holder holder) {
         context.lock();
         try {

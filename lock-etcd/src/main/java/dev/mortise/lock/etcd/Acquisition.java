@@ -42,7 +42,7 @@ final class Acquisition {
                 Wire.Line line = entry.enter(wait == 0, settings.step(whole));
                 Wire.Entry ahead = line.ahead();
                 if (ahead != null) {
-                    // Whoever does not keep this layout cannot be waited for either.
+                    // Refuses an entry of another format.
                     long unused = StoredLayout.seconds(ahead.value());
                 }
                 if (line.own() == null) {

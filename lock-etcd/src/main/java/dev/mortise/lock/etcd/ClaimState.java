@@ -11,12 +11,12 @@ import org.jspecify.annotations.Nullable;
 final class ClaimState {
     private LeasePool.@Nullable Lease lease;
 
-    /** An entering that was sent, and is not answered: it may be on its way. */
+    /** Whether a create request is unanswered, and so may still take effect. */
     private boolean unsure;
 
     private boolean released;
 
-    /** Of the own key; 0 if none is known. */
+    /** The key's create revision; 0 if unknown. */
     private long created;
 
     /** The last key of this client that was removed while this one waited. */
@@ -39,14 +39,14 @@ final class ClaimState {
         created = at;
     }
 
-    /** For whoever ends it or gives it back: one alone. Null if somebody else has it. */
+    /** Takes the lease in order to revoke or return it. Only one caller gets it; the others get null. */
     synchronized LeasePool.@Nullable Lease take() {
         LeasePool.Lease taken = lease;
         lease = null;
         return taken;
     }
 
-    /** The same if it is this one, and no release has begun. */
+    /** Takes the lease only if it has this id and no release has begun. */
     synchronized boolean take(long which) {
         if (released || lease == null || lease.id != which) {
             return false;
@@ -55,14 +55,14 @@ final class ClaimState {
         return true;
     }
 
-    /** It could not be ended. */
+    /** Restores a lease that could not be revoked. */
     synchronized void putBack(LeasePool.Lease taken) {
         if (lease == null) {
             lease = taken;
         }
     }
 
-    /** Before it is sent. False if its release came first. */
+    /** Call before sending a create request. Returns false if the claim was already released. */
     synchronized boolean enters(LeasePool.Lease on) {
         if (released) {
             return false;
@@ -81,9 +81,9 @@ final class ClaimState {
     }
 
     /**
-     * A key that this client is removing.
+     * A key that this client is deleting.
      *
-     * @param left what was there then, and when that was asked for; empty if it is not known
+     * @param left the queue that the delete saw, with its send time; empty if the delete failed
      */
     record Passing(String key, CompletableFuture<Optional<Passed>> left) {}
 

@@ -18,10 +18,10 @@ final class Claims {
     /** By key. */
     private final Map<String, ClaimState> states = new ConcurrentHashMap<>();
 
-    /** By name: who waits for the lock, to whom this client's own holder can pass it. The last one, if there are several. */
+    /** The latest local waiter for each name. */
     private final Map<String, ClaimState> waiting = new ConcurrentHashMap<>();
 
-    /** By name: what this client is removing. Written before {@link #waiting} is read, and read after that is written. */
+    /** The delete in progress for each name. Written before {@link #waiting} is read, and read after it is written. */
     private final Map<String, Passing> leaving = new ConcurrentHashMap<>();
 
     private final Wire wire;
@@ -59,7 +59,7 @@ final class Claims {
 
     void startWaiting(StoredLayout keys, ClaimState state) {
         waiting.put(keys.start(), state);
-        // Or else the release that is under way has seen it there.
+        // A concurrent release is either seen here, or sees the waiter.
         state.setPassing(leaving.get(keys.start()));
     }
 
@@ -84,9 +84,9 @@ final class Claims {
     }
 
     /**
-     * Nothing of this owner is there any more, nor comes.
+     * Drops a claim whose key is gone. Its lease is pooled only if no request can still put a key on it.
      *
-     * @param left what was removed; null if no key was ever made
+     * @param left the result of the delete; null if no key was created
      */
     void forget(String key, ClaimState state, Wire.@Nullable Left left, Deadline limit)
             throws StoreFailure, InterruptedException {
@@ -103,7 +103,7 @@ final class Claims {
         states.remove(key, state);
     }
 
-    /** Ends the lease that was taken from this seat; which has it again if that fails. */
+    /** Revokes a lease taken from the claim, and puts it back on failure. */
     private void end(ClaimState state, LeasePool.Lease lease, Deadline limit)
             throws StoreFailure, InterruptedException {
         boolean ended = false;

@@ -61,10 +61,10 @@ final class Connections {
     private final @Nullable String password;
     private final Failures.Kind kind;
 
-    /** The longest that one server may keep a call to itself where there are others. */
+    /** The time that one server gets before a call moves to the next. */
     private final long share;
 
-    /** Which server is asked; one that does not do moves it on. */
+    /** The current server, modulo the number of servers. */
     private final AtomicInteger at = new AtomicInteger();
 
     private volatile @Nullable String token;
@@ -80,7 +80,7 @@ final class Connections {
         }
     }
 
-    /** An answer, and whether an earlier request for it was left without one. */
+    /** A response, and whether an earlier attempt may have taken effect. */
     record Reply<R>(R value, boolean again) {}
 
     /**
@@ -111,7 +111,7 @@ final class Connections {
                     .directExecutor()
                     .disableRetry()
                     .disableServiceConfigLookUp()
-                    // Finds connections that end in silence; more often than each five seconds etcd would not have it.
+                    // Detects dead connections. etcd refuses pings more frequent than every five seconds.
                     .keepAliveTime(10, TimeUnit.SECONDS)
                     .keepAliveTimeout(Math.max(1, callTimeout.toMillis()), TimeUnit.MILLISECONDS);
             if (ssl == null) {
@@ -163,7 +163,7 @@ final class Connections {
         return Failures.of(failure, server.shown(), sent, kind);
     }
 
-    /** The next server, unless somebody else has gone on already. */
+    /** Moves to the next server, unless another call already has. */
     void leaveServer(int seen) {
         if (servers.size() > 1) {
             boolean unused = at.compareAndSet(seen, seen + 1);
@@ -171,9 +171,9 @@ final class Connections {
     }
 
     /**
-     * Asks one server after the other until there is an answer.
+     * Tries the servers in turn until one responds.
      *
-     * @param again whether it may be asked for again when it may have been done
+     * @param again whether the request may be resent after it may have taken effect
      */
     <Q, R> Reply<R> call(MethodDescriptor<Q, R> method, Q request, boolean again, Deadline limit)
             throws StoreFailure, InterruptedException {
@@ -220,7 +220,7 @@ final class Connections {
     private <Q, R> R ask(Server server, MethodDescriptor<Q, R> method, Q request, Deadline limit)
             throws StoreFailure, InterruptedException {
         Sent sent = new Sent();
-        // Without a deadline, which is a timer for each request: it is cancelled here when its time is over.
+        // A gRPC deadline would cost a timer per request, so the call is cancelled here instead.
         CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(sent);
         Future<R> answer = ClientCalls.futureUnaryCall(open(server, method, options, false), request);
         boolean answered = false;
@@ -249,14 +249,14 @@ final class Connections {
     <Q, R> ClientCall<Q, R> open(Server server, MethodDescriptor<Q, R> method, CallOptions options, boolean stream) {
         ManagedChannel channel = server.channel();
         if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-            // It would wait for seconds or minutes before it looks again.
+            // gRPC would back off for seconds or minutes.
             channel.resetConnectBackoff();
         }
         return new ForwardingClientCall.SimpleForwardingClientCall<Q, R>(channel.newCall(method, options)) {
             @Override
             public void start(Listener<R> listener, Metadata headers) {
                 String known = token;
-                // Not to ask for another: a server that knows nothing of this one refuses that as well.
+                // A server refuses even a login if it carries a stale token.
                 if (known != null && method != AuthGrpc.getAuthenticateMethod()) {
                     headers.put(TOKEN, known);
                 }
@@ -268,7 +268,7 @@ final class Connections {
         };
     }
 
-    /** Whether a call has come as far as a connection: until then it has done nothing. */
+    /** Records whether a call reached a connection. Before that it can have had no effect. */
     private static final class Sent extends ClientStreamTracer.Factory {
         volatile boolean maybe;
 
@@ -283,7 +283,7 @@ final class Connections {
         }
     }
 
-    /** Tells the servers who this is, and gets a token for it. */
+    /** Obtains an auth token. */
     void logIn(int tries, Deadline limit) throws StoreFailure, InterruptedException {
         if (user == null) {
             return;
@@ -333,7 +333,7 @@ final class Connections {
         boolean interrupted = false;
         for (Server server : servers) {
             try {
-                // A loop that ends before them has them complain.
+                // Channels log errors if their event loop ends first.
                 boolean unused = server.channel().awaitTermination(1, TimeUnit.SECONDS);
             } catch (InterruptedException e) {
                 interrupted = true;

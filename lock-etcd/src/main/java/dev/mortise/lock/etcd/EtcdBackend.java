@@ -22,15 +22,14 @@ import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
- * Locks in etcd. A claim is a key on a lease of its own; who has the oldest key of a name holds it, and the others wait in the
- * order of theirs, each watching the one before, or all of the line where few are ahead. The token is the revision that made the
- * key.
+ * Locks in etcd. A claim is a key on its own lease. The oldest key of a name holds the lock, and the others wait in
+ * order. The token is the key's create revision.
  *
- * <p>A lease of etcd is not refreshed by a key that is put on it, so a grant counts from the lease's last proof of life that was
- * answered. The keys are looked at as well as the leases: one can be gone while the other lives.
+ * <p>Putting a key does not refresh a lease, so a grant counts from the lease's last confirmed keep-alive. Renewal
+ * checks both the key and the lease, because either can be gone alone.
  *
- * <p>An acquire that arrives after its release finds its lease revoked, and does nothing. So a lease goes back to the pool only
- * after an answered acquire and a release that removed the key.
+ * <p>An acquire that arrives after its release finds its lease revoked. A lease therefore returns to the pool only
+ * after an answered acquire and a release that deleted the key.
  */
 final class EtcdBackend implements LockBackend, ServerVersions {
 
@@ -100,10 +99,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 .exclusionSurvives(events.toArray(StoreEvent[]::new))
                 .tokensSurvive(tokens)
                 .leases(shortest, Settings.LONGEST, Duration.ofSeconds(1))
-                // A new leader, or a restart, gives every lease its full length once more, from the end of an election;
-                // the
-                // shortest lease is one and a half of what an election waits for. It then takes up to a second to end
-                // it.
+                // A new leader or a restart renews every lease from the end of the election. The shortest lease is 1.5
+                // election timeouts, and expiry can be a second late.
                 .freedWithin(lease -> lease.plus(shortest).multipliedBy(2))
                 .fair(true)
                 // EtcdFence compares the holder's key.

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 /** Maps gRPC statuses and etcd errors to {@link StoreFailure}. */
 final class Failures {
 
-    /** What is known of a connection, for what may be wrong with it. */
+    /** The type of connection, which determines the advice. */
     enum Kind {
         PLAIN,
         SECURE,
@@ -31,7 +31,7 @@ final class Failures {
 
     private Failures() {}
 
-    /** The time was over, and this was met before. */
+    /** A timeout, with the failure that preceded it, if any. */
     static StoreFailure late(String server, boolean effect, @Nullable StoreFailure before) {
         String what = "no answer in time from " + server;
         if (before == null) {
@@ -102,7 +102,7 @@ final class Failures {
         }
     }
 
-    /** A connection that ends before anything was said. */
+    /** Advice for a connection that closed before the first response. */
     private static String hint(Kind kind, String root) {
         boolean closed = Stream.of("Network closed", "ClosedChannel", "Connection reset", "Broken pipe")
                 .anyMatch(root::contains);

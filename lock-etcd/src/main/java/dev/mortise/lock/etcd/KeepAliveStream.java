@@ -15,7 +15,7 @@ import java.util.concurrent.ExecutionException;
 
 /** The stream for lease keep-alives. It matches responses to requests by lease and order. */
 final class KeepAliveStream extends SharedStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse> {
-    /** In the order of sending, which is that of the answers, for each lease. */
+    /** Pending requests by lease, oldest first. Responses arrive in that order. */
     private final Map<Long, Deque<CompletableFuture<Proof>>> waiting = new HashMap<>();
 
     KeepAliveStream(Connections connections, Current<KeepAliveStream> current) {

@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
 final class Probe {
     private static final Logger LOG = System.getLogger(Probe.class.getName());
 
-    /** Those that the first servers with the repair of etcd's issue 15247 have. */
+    /** The first versions with the fix for etcd's issue 15247. */
     private static final int[] REPAIRED_3_4 = {3, 4, 31};
 
     private static final int[] REPAIRED_3_5 = {3, 5, 13};
@@ -39,9 +39,9 @@ final class Probe {
         this.connections = connections;
     }
 
-    /** Each server is looked at by itself; those that cannot be reached are said, as long as one can. */
+    /** Returns whether all reached servers have that fix. Warns of unreachable servers; fails if none responds. */
     boolean run(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
-        // Each once: what is down is said at once.
+        // One attempt per server, so that an outage is reported at once.
         connections.logIn(connections.servers().size(), limit);
         Deadline most = limit.part(limit.left() / 4 * 3);
         Map<Server, Future<StatusResponse>> asked = new java.util.LinkedHashMap<>();
@@ -53,7 +53,7 @@ final class Probe {
                             connections.open(server, MaintenanceGrpc.getStatusMethod(), options, false),
                             StatusRequest.getDefaultInstance()));
         }
-        // Where some have answered, those that have not are waited for a little longer; else for as long as there is.
+        // Once a server has responded, the others get only a short time.
         Deadline little = limit.part(connections.share());
         while (!most.isOver()
                 && !asked.values().stream().allMatch(Future::isDone)
@@ -88,7 +88,7 @@ final class Probe {
                 Throwable cause = e.getCause();
                 StoreFailure trouble = connections.classify(cause == null ? e : cause, server, false);
                 if (!trouble.isUnavailable() && trouble.kind() != StoreFailure.Kind.TLS) {
-                    // Who may not ask this may still lock.
+                    // A user without the right to read the status may still lock.
                     LOG.log(Level.WARNING, connections.shown() + ": version not checked: " + trouble.getMessage());
                     repaired = false;
                     reached.add(server);

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
 final class QueueEntry {
     private static final Logger LOG = System.getLogger(QueueEntry.class.getName());
 
-    /** How soon to come back where nobody tells of releases. */
+    /** The retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(20);
 
     /** Longer ago than any lease is long. */
@@ -62,7 +62,7 @@ final class QueueEntry {
         return state;
     }
 
-    /** Sends the own key; again with another lease if the first one has ended. */
+    /** Creates the key. Retries with a new lease if the first has expired. */
     Wire.Line enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {
         for (int i = 0; ; i++) {
             LeasePool.Lease lease = state.lease();
@@ -79,7 +79,7 @@ final class QueueEntry {
             try {
                 line = wire.enter(keys, claim.owner(), StoredLayout.value(lease.seconds), lease.id, ifFree, limit);
             } catch (Wire.LeaseGone e) {
-                // Nothing on it can take effect any more, an earlier entering neither.
+                // No request on this lease can take effect any more.
                 state.sure();
                 boolean unused = state.take(lease.id);
                 if (i == 2) {
@@ -104,7 +104,7 @@ final class QueueEntry {
                 state.entered(lease, own.created());
                 return line;
             }
-            // From an earlier call, on a lease of which only the store knows, and not for how long it lives.
+            // An earlier call created the key, on a lease of unknown age.
             LeasePool.Lease its = new LeasePool.Lease(
                     own.lease(),
                     StoredLayout.seconds(own.value()),
@@ -118,18 +118,17 @@ final class QueueEntry {
     }
 
     Wire.Line again(Deadline limit) throws StoreFailure, InterruptedException {
-        // With it goes the key, should it be there after all.
+        // Revoking the lease also deletes the key, if it still exists.
         claims.end(state, limit);
         return enter(false, limit);
     }
 
     /**
-     * Looks at the line; after a proof of life if the last one is not fresh, so that this verifies it.
+     * Reads the queue. If the last keep-alive is old, sends one first, which the read then verifies.
      *
-     * <p>Who was told that his turn may have come asks one server first, which answers at once, where a majority is asked only
-     * when all that is being written has been. That server may lag behind the others, which does no harm: keys in line are ordered
-     * by their creation, so once it shows the own key with nobody before it, nobody can come before it later. Whether the lease
-     * still lives it cannot say; that is counted from the last proof.
+     * <p>After a watch event ({@code told}), a serializable read comes first, because a quorum read waits for pending
+     * writes. A stale result is safe: keys are ordered by creation, so none can appear ahead later. That read proves
+     * nothing about the lease.
      */
     Wire.Line look(boolean told, Deadline limit) throws StoreFailure, InterruptedException {
         LeasePool.Lease lease = state.lease();
@@ -152,13 +151,13 @@ final class QueueEntry {
         long asked = System.nanoTime();
         Wire.Line line = wire.look(keys, claim.owner(), state.created(), false, limit);
         lease.verify(line.term(), asked);
-        // Its key can still be there when it has ended, or when a leader is new and does not know it yet.
+        // The key can briefly outlive its lease, and a new leader may not know the lease yet.
         return left == 0 ? new Wire.Line(null, false, line.ahead(), line.term()) : line;
     }
 
     /**
-     * What the removal of the key ahead saw of the line, if this client has just removed it: as good as a look of its own. Null
-     * if it has not, or if the own key was not the next.
+     * Returns the queue as seen by this client's delete of the key ahead, which saves a read. Returns null if there
+     * was no such delete, or this key was not next.
      */
     Wire.@Nullable Line passed(Wire.Entry ahead, Deadline limit) throws InterruptedException {
         Passing passing = state.passing();
@@ -182,10 +181,9 @@ final class QueueEntry {
     }
 
     /**
-     * The grant, counted from the last proof of life that counts; for which there is another one if that is long ago, or if
-     * none is known.
+     * Returns the grant, counted from the last verified keep-alive. Sends another if half of the lease has passed.
      *
-     * @return null if the claim has ended meanwhile; the seat then has no lease
+     * @return null if the claim has ended meanwhile; it then has no lease
      */
     @Nullable
     Attempt granted(long created, Deadline limit) throws StoreFailure, InterruptedException {
@@ -207,13 +205,13 @@ final class QueueEntry {
     }
 
     static Attempt held(Wire.@Nullable Entry by) throws StoreFailure {
-        // What is left is less, and to ask for it would be one more round trip.
+        // The full lease is an upper bound; the exact remainder would cost a round trip.
         return by == null
                 ? Attempt.held(PAUSE)
                 : Attempt.held(PAUSE, Duration.ofSeconds(StoredLayout.seconds(by.value())));
     }
 
-    /** Leaves the line, because the time is over. */
+    /** Leaves the queue at the end of the patience. */
     Attempt giveUp(Deadline limit) throws StoreFailure, InterruptedException {
         Wire.Left left = wire.leave(keys, claim.owner(), limit);
         claims.forget(key, state, left, limit);
@@ -221,7 +219,7 @@ final class QueueEntry {
         return held(oldest == null || oldest.key().equals(key) ? null : oldest);
     }
 
-    /** After an interrupt. What is not done is the caller's: it releases. */
+    /** Leaves the queue after an interrupt. If that fails, the engine's release does it. */
     void withdraw() {
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
             state.release();

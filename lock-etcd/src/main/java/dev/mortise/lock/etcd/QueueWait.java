@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 final class QueueWait {
     private static final long TROUBLE_PAUSE = TimeUnit.MILLISECONDS.toNanos(50);
 
-    /** Who waits comes back so late at most when the store is in trouble: many may do so at once. */
+    /** The longest back-off while the store is unavailable. */
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
     private final Settings settings;
@@ -34,15 +34,15 @@ final class QueueWait {
     }
 
     /**
-     * Waits where few are ahead, by a watch of the whole line that is there already, or is from now on. When all who were ahead
-     * have gone it is the own turn, and nothing is asked.
+     * Waits near the head of the queue, with a shared watch on all its keys. When every key ahead is deleted, the lock
+     * is granted without another request.
      *
-     * @return null if it was not to be: then {@link #await} looks for itself
+     * @return null if {@link #await} must take over
      */
     private @Nullable Attempt follow(Wire.Line entered, Deadline whole) throws StoreFailure, InterruptedException {
         Wire.Entry next = entered.ahead();
         if (next == null || claims.get(next.key()) != null) {
-            return null; // The release of one of this client tells more, and sooner.
+            return null; // A local release reports the queue sooner.
         }
         Attempt attempt = null;
         if (entered.revision() != 0) {
@@ -55,7 +55,7 @@ final class QueueWait {
             }
         }
         if (attempt == null) {
-            // Many wait, or for long: all their clients would be told of each who goes.
+            // In a long queue, a watch on all keys would notify every client of every delete.
             lines.leave(entry.keys());
         }
         return attempt;
@@ -69,7 +69,7 @@ final class QueueWait {
         }
         Wire.Line line = entered;
         if (!place.follows(line)) {
-            // Somebody may have gone before the watch began.
+            // A key may have been deleted before the watch began.
             line = entry.look(false, settings.step(patience));
             boolean lost =
                     line.own() == null || line.own().created() != entry.state().created();
@@ -77,7 +77,7 @@ final class QueueWait {
                 return null;
             }
         }
-        // Not for longer: a watch can fall silent, which who begins another one finds out.
+        // Bounded, because only a new watch reveals that the stream has gone silent.
         long longest = Math.min(untilBeat(), settings.budget().toNanos());
         return line.ahead() == null || place.await(patience.part(longest))
                 ? entry.granted(entry.state().created(), settings.step(whole))
@@ -86,7 +86,7 @@ final class QueueWait {
 
     private Attempt await(Wire.Entry first, Deadline whole) throws StoreFailure, InterruptedException {
         Wire.Entry ahead = first;
-        // What is left of the patience; the rest of the whole is for leaving.
+        // The last call budget of the deadline is reserved for leaving the queue.
         Deadline patience = whole.part(whole.left() - settings.budget().toNanos());
         long troubled = 0;
         long pause = TROUBLE_PAUSE;
@@ -111,7 +111,7 @@ final class QueueWait {
                     troubled = 0;
                     Wire.Entry own = line.own();
                     if (own == null || own.created() != entry.state().created()) {
-                        // The own lease has ended, or somebody has removed the key: from the end of the line again.
+                        // The lease expired or the key was deleted: rejoin at the end of the queue.
                         line = entry.again(settings.step(patience));
                         own = line.own();
                     }
@@ -120,7 +120,7 @@ final class QueueWait {
                         if (granted != null) {
                             return granted;
                         }
-                        break; // What it waited for is gone, and its own place too: it enters again.
+                        break; // The claim has ended too; the next round recreates it.
                     }
                     Wire.Entry now = line.ahead();
                     if (now != null && !now.key().equals(ahead.key())) {
@@ -133,14 +133,13 @@ final class QueueWait {
                         break;
                     }
                     if (!begun) {
-                        // Slow, and not silent: nothing is gained by another one. When it has begun, the line is read
-                        // once more.
+                        // The stream is slow but alive. Read the queue again once the watch has begun.
                         begun = watch.begun(settings.step(patience));
                         continue;
                     }
                     pause = TROUBLE_PAUSE;
                     if (told) {
-                        break; // It tells once; and the key is there again, or it would not be ahead.
+                        break; // A watch fires once, and the key ahead was recreated.
                     }
                     told = watch.await(patience.part(untilBeat()));
                 }
@@ -152,7 +151,7 @@ final class QueueWait {
                 if (troubled == 0) {
                     troubled = now;
                 }
-                // As long as the own place in the line may be there, the store may come back.
+                // Keep retrying while the key may still exist.
                 if (!e.isUnavailable()
                         || now - troubled
                                 > Math.max(settings.budget().toNanos(), TimeUnit.SECONDS.toNanos(entry.seconds()))
@@ -165,7 +164,7 @@ final class QueueWait {
         }
     }
 
-    /** A third of the lease after the last proof of life; it is also how long a wake-up can be lost. */
+    /** The time until the next keep-alive. It also bounds the delay from a lost watch event. */
     private long untilBeat() {
         LeasePool.Lease lease = entry.state().lease();
         return lease == null

@@ -69,8 +69,8 @@ final class Release {
     }
 
     /**
-     * Removes the key and, if nobody else is in line, makes that of {@code next} in one transaction, which goes on a lease of
-     * its own. If it had no answer, that lease is ended first, and the transaction with it, should it still be on its way.
+     * Deletes the key and, if no other key is queued, creates the key of {@code next} in the same transaction. Without
+     * a response, the new key's lease is revoked first, so that a late transaction fails as a whole.
      */
     private Wire.Left pass(
             Claim claim, StoredLayout keys, ClaimState state, Claim next, Consumer<Attempt> passed, Deadline limit)

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 final class RenewalBatch {
     private static final Logger LOG = System.getLogger(RenewalBatch.class.getName());
 
-    /** How many keys are looked at in one transaction: etcd takes 128 steps by default. */
+    /** Keys read per transaction. etcd allows 128 operations by default. */
     private static final int BATCH = 100;
 
     private final Settings settings;
@@ -46,7 +46,7 @@ final class RenewalBatch {
         Wire.@Nullable Entry entry;
         boolean seen;
 
-        /** Of the leader when the key was looked at. */
+        /** The leader's term when the key was read. */
         long term;
 
         Asked(Grant grant, String key) {
@@ -89,10 +89,10 @@ final class RenewalBatch {
             for (int i = 0; i < 2 && !left.isEmpty() && !limit.isOver(); i++) {
                 beat(left, limit.part(limit.left() / 3));
                 beat(left.stream().filter(each -> each.proof.seconds() < 0).toList(), limit.part(limit.left() / 3));
-                // After the proofs of life: a lease that lives says nothing of the key; and it verifies the proofs.
+                // The read must follow the keep-alives, to verify their term.
                 lookAt(left, limit);
                 left.forEach(each -> judge(each, live, ended));
-                // Another leader since: once more.
+                // Retry those whose leader changed in between.
                 left = left.stream()
                         .filter(each -> each.seen
                                 && each.entry != null
@@ -126,7 +126,7 @@ final class RenewalBatch {
         }
     }
 
-    /** Looks at their keys. At least at some, or it throws. */
+    /** Reads the keys. Throws only if none could be read. */
     private void lookAt(List<Asked> all, Deadline limit) throws StoreFailure, InterruptedException {
         all.forEach(each -> each.seen = false);
         for (int from = 0; from < all.size(); from += BATCH) {
@@ -158,7 +158,7 @@ final class RenewalBatch {
         ClaimState state = claims.get(asked.key);
         if (asked.entry == null || asked.entry.created() != grant.token()) {
             ended.add(grant);
-            // If its release is what ended it, its lease is another claim's by now, and no longer ours to end.
+            // After a release the lease may belong to another claim, and must not be revoked.
             if (state != null && state.take(asked.lease)) {
                 claims.remove(asked.key, state);
                 Future<?> unused = wire.revokeSoon(asked.lease);
@@ -171,6 +171,6 @@ final class RenewalBatch {
             Duration length = Duration.ofSeconds(asked.proof.seconds());
             live.add(grant.renewed(length.compareTo(grant.lease()) < 0 ? length : grant.lease(), asked.sent));
         }
-        // A lease that is not found, with its key still there: a leader that is new and does not know all yet. Unknown.
+        // A key whose lease is not found stays unknown: a new leader may not have loaded it yet.
     }
 }

@@ -21,10 +21,10 @@ abstract class SharedStream<Q, R> implements ClientResponseObserver<Q, R> {
     private final int seen;
     private final Server server;
 
-    /** When something came last, or it was opened. */
+    /** When the last response arrived, or the stream was opened. */
     private volatile long heard = System.nanoTime();
 
-    /** When the first one asked who has not been answered since. */
+    /** The send time of the first request since then that timed out. */
     private volatile long silentFrom = heard - 1;
 
     /** Guarded by the lock, as is what subclasses keep. */
@@ -49,10 +49,10 @@ abstract class SharedStream<Q, R> implements ClientResponseObserver<Q, R> {
     /** What it carries, for messages. */
     abstract String what();
 
-    /** Something came. The lock is not held. */
+    /** Handles a response. Called without the lock. */
     abstract void take(R answer);
 
-    /** Forgets all who wait, and returns what tells them that nothing comes any more. The lock is held. */
+    /** Clears the pending calls, and returns a task that fails them. Called with the lock. */
     abstract Runnable drop();
 
     void start(MethodDescriptor<Q, R> method) {
@@ -76,7 +76,7 @@ abstract class SharedStream<Q, R> implements ClientResponseObserver<Q, R> {
         return over || out == null;
     }
 
-    /** The lock is held. False if it has ended meanwhile, which it tells itself in a moment. */
+    /** Requires the lock. Returns false if the stream has ended. */
     final boolean send(Q request) {
         try {
             if (out != null) {
@@ -90,8 +90,8 @@ abstract class SharedStream<Q, R> implements ClientResponseObserver<Q, R> {
     }
 
     /**
-     * It has not answered one who asked then. If nothing has come since, it is silent, and not only slow, and that is so
-     * for all who share it; unless nobody has waited for long.
+     * Reports a timeout of a request sent at {@code since}. If the whole stream has been silent for long enough,
+     * cancels it and moves to the next server.
      */
     final void hasNotAnswered(long since) {
         if (since - heard < 0) {
@@ -141,10 +141,7 @@ abstract class SharedStream<Q, R> implements ClientResponseObserver<Q, R> {
         end();
     }
 
-    /**
-     * By a thread of its own. gRPC tells of an end in the middle of any call, of the one that opens another stream too: under
-     * whatever locks its caller has.
-     */
+    /** Uses a new thread, because gRPC can report the end of a stream inside any call, under that caller's locks. */
     private void end() {
         Threads.start("mortise-etcd-end", this::forget);
     }

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 final class WatchStream extends SharedStream<WatchRequest, WatchResponse> {
     private static final Logger LOG = System.getLogger(WatchStream.class.getName());
 
-    /** Asked for, in that order, which is the one of the answers: a watch gets its number by its answer. */
+    /** Watches without an id yet, in request order. The create responses arrive in that order. */
     private final Deque<Signal> asked = new ArrayDeque<>();
 
     private final Map<Long, Signal> signals = new HashMap<>();
@@ -39,7 +39,7 @@ final class WatchStream extends SharedStream<WatchRequest, WatchResponse> {
         return "watches";
     }
 
-    /** From now on: what it is told of the past, etcd tells only each tenth of a second. */
+    /** Watches from the current revision, because etcd delivers past events only every 100 ms. */
     Watching watch(WatchCreateRequest.Builder what, @Nullable Departures to) {
         Signal signal = new Signal(this, to);
         boolean over;
@@ -95,8 +95,7 @@ final class WatchStream extends SharedStream<WatchRequest, WatchResponse> {
             LOG.log(Level.DEBUG, store() + ": a watch was refused: " + answer.getCancelReason());
             if (answer.getCancelReason().contains("permission denied")
                     || answer.getCancelReason().contains("invalid auth token")) {
-                // What a stream was opened with holds for its life; the next call finds out which of the two it
-                // is.
+                // A stream keeps its first auth token. The next unary call tells a stale token from missing rights.
                 cancel("another token is needed");
             }
             signal.end();
@@ -120,7 +119,7 @@ final class WatchStream extends SharedStream<WatchRequest, WatchResponse> {
         private final WatchStream on;
         private final @Nullable Departures to;
 
-        /** By the store; negative until it is known. The flow's lock guards these two. */
+        /** Assigned by etcd; negative until then. The stream's lock guards this and {@link #unwanted}. */
         private long id = -1;
 
         private boolean unwanted;

@@ -23,19 +23,19 @@ import org.jspecify.annotations.Nullable;
  * needed, and then the row.
  */
 final class AdvisoryAcquisition {
-    /** How soon a loser may come back. The caller lengthens it from try to try. */
+    /** The first retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(5);
 
-    /** Then a new one begins, behind the others: a wait holds a snapshot, and its connection could be dead. */
+    /** A longer wait restarts at the back of the queue: it holds a snapshot, and its connection may be dead. */
     private static final long LONGEST_WAIT = TimeUnit.MINUTES.toNanos(1);
 
-    /** How long who waits in the queue gives another to take a lock that is free: longer than the commit of a grant. */
+    /** How long a waiter lets the key's holder take a free row. Longer than a commit. */
     private static final long LONGEST_PASSING = TimeUnit.MILLISECONDS.toNanos(500);
 
-    /** A wait in the queue is not begun for less: it would cost its session. */
+    /** A shorter wait is not worth the session that its timeout costs. */
     private static final long SHORTEST_WAIT = TimeUnit.MILLISECONDS.toNanos(10);
 
-    /** How often who has the key looks at a row whose owner has lost it, and may release it. */
+    /** How often the key's holder polls a row that another owner still has. */
     private static final long GLANCE = TimeUnit.MILLISECONDS.toNanos(50);
 
     private final AdvisoryDialect dialect;
@@ -49,7 +49,7 @@ final class AdvisoryAcquisition {
     private final Object key;
     private final long lease;
 
-    /** When the caller's patience is over, and when this call must be. */
+    /** The end of the patience. {@link #end} is one call timeout later. */
     private final Deadline patient;
 
     private final Deadline end;
@@ -85,10 +85,10 @@ final class AdvisoryAcquisition {
     }
 
     /**
-     * Waits in the server's queue, where eight of a client may; who finds no place is told to come again.
+     * Waits in the server's queue if {@link Claims} has a place for it; otherwise returns "held".
      *
-     * <p>A grant that was made before an interrupt was seen is answered all the same. Else an interrupt leaves nothing: the
-     * row is written only after the wait, and the session that waited is closed.
+     * <p>A grant made before an interrupt is noticed is still returned. Otherwise an interrupt leaves nothing: the row
+     * is written only after the wait, and the waiting session is closed.
      */
     Attempt run() throws InterruptedException {
 
@@ -97,7 +97,7 @@ final class AdvisoryAcquisition {
         }
         while (true) {
             ClaimState state = claims.getOrCreate(claim);
-            // Without a look at interrupts where nobody has it: it would be left behind.
+            // The untimed tryLock ignores interrupts, which would leak a new state.
             if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
                 throw Failures.timeout(dialect, tried, "another call for this claim takes too long", "ask again", true);
             }
@@ -149,7 +149,7 @@ final class AdvisoryAcquisition {
                 }
                 boolean inTime = end.left() > Math.min(dialect.leastNanos(), sessions.callNanos() / 2) + nap;
                 if (!dialect.isBusy(e) || !inTime) {
-                    // What the last connection had no time for says less than why one was asked for again.
+                    // The earlier error explains more than the final connection timeout.
                     SQLException why = busy != null && session == null && !inTime ? busy : e;
                     throw Failures.of(dialect, tried, why, session != null && dialect.mayHaveTakenEffect(e));
                 }
@@ -166,7 +166,7 @@ final class AdvisoryAcquisition {
         }
     }
 
-    /** One try. Null to try again with another session, because this one is in doubt; it was closed then. */
+    /** One attempt. Returns null if the session was closed in an unknown state, to retry with another. */
     private @Nullable Attempt attempt(ClaimState state, AdvisorySession session)
             throws SQLException, InterruptedException {
         sessions.limit(session, end);
@@ -185,8 +185,7 @@ final class AdvisoryAcquisition {
             for (long nap = AdvisorySessions.FIRST_NAP / 4;
                     !place && nap <= 2 * AdvisorySessions.FIRST_NAP && free(row);
                     nap *= 2) {
-                // Who has the key is about to write the row, or has cleared it and is about to give the key up: a
-                // moment for him.
+                // The key's holder is about to write the row or to unlock: wait briefly.
                 TimeUnit.NANOSECONDS.sleep(nap);
                 sessions.limit(session, end);
                 since = context.nanoTime();
@@ -200,8 +199,8 @@ final class AdvisoryAcquisition {
                 row = look(session);
             }
             if (open(row, !place || waitedInVain)) {
-                // Nobody holds it, and the server has not yet taken the key from a session that is dead or cut
-                // off. Or the grant is ours, and its answer got lost together with its session.
+                // Either a dead session still has the key of a free row, or our own grant's response was lost with its
+                // session.
                 since = context.nanoTime();
                 Long token = takeRow(dialect.statements().acquire(), session);
                 if (token != null) {
@@ -237,7 +236,7 @@ final class AdvisoryAcquisition {
         return row == null || row.owner == null;
     }
 
-    /** Whether it is for this claim to take, whoever has the key: free, ended, or its own. */
+    /** Whether this claim may take the row without the key: it is free, expired, or already its own. */
     private boolean open(@Nullable Row row, boolean evenIfFree) {
         if (row == null || row.owner == null) {
             return evenIfFree;
@@ -245,7 +244,7 @@ final class AdvisoryAcquisition {
         return !row.live() || row.owner.equals(claim.owner());
     }
 
-    /** The session has the key, and the row has an owner who has lost it: its lease is waited out, the key in hand. */
+    /** Keeps the key while it waits for the lease of the row's owner to end. */
     private Attempt withKey(ClaimState state, AdvisorySession session) throws SQLException, InterruptedException {
         while (true) {
             sessions.requireOpen(tried);
@@ -267,7 +266,7 @@ final class AdvisoryAcquisition {
                 }
                 return held(row);
             }
-            // The session is so never idle for long. With the owner's next renewal it begins anew.
+            // Polling also keeps the session from timing out.
             long rest = row == null ? 0 : TimeUnit.MILLISECONDS.toNanos(row.rest + 1);
             long shortest = Math.min(TimeUnit.MILLISECONDS.toNanos(1), left);
             long longest = Math.min(left, Math.min(GLANCE, TimeUnit.MILLISECONDS.toNanos(lease) / 4));
@@ -320,7 +319,7 @@ final class AdvisoryAcquisition {
     private @Nullable Row look(AdvisorySession session) throws SQLException {
         Row row = sessions.look(session, tried, name);
         if (row != null && row.live() && row.rest > row.lease + 1) {
-            // Nobody was ever promised more: the clock was set back since. Its own end would come late by as much.
+            // More than a lease remains, so the clock was set back. Cut it to one lease.
             session.db().change(dialect.statements().clamp(), r -> true, name, String.valueOf(row.owner));
             return sessions.look(session, tried, name);
         }

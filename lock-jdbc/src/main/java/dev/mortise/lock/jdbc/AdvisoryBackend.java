@@ -15,24 +15,16 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The strategy {@code advisory}: a claim is a row, as with {@link TableBackend}, and in front of it the database's own
- * lock of a session, the key: a queue that wakes the next one at once, and the first to notice a death.
+ * Strategy {@code advisory}. A claim is a row, as in {@link TableBackend}, plus a session-level advisory lock, called
+ * the key. The key provides a queue that wakes the next waiter at once.
  *
- * <p><b>The row is the truth.</b> Nobody is granted a name whose row has another owner whose lease has not ended, whoever
- * has the key. So a session that dies, with its key, while its holder counts on its lease (a connection cut, a process of
- * the server killed, a restart) leaves an orphan, which the next one waits out with the key in hand; and its holder, if it
- * lives, renews the row over another session, and takes the key again if nobody has it. A grant or a renewal counts once
- * its commit was acknowledged, and that is when it is on the disk: so what a holder counts on is never lost to a crash.
- * When somebody died with a key that the server has not taken from it yet, its row ends all the same.
+ * <p>The row decides. No claim is granted while the row has another owner with a live lease, whoever has the key. If a
+ * holder's session dies, the next waiter gets the key and waits for the row; a surviving holder renews the row over
+ * another session. Grants and renewals count only after a durable commit, so a crash never loses them. A row expires
+ * even if a dead session still has its key.
  *
- * <p><b>Sessions.</b> Each claim has one of its own, and so has each wait. The server ends a session of which it hears
- * nothing for a lease. One goes back for others only when the server has said that it has no key (it did not get one, or
- * gave it up); after an exception, an interrupt, a time out it is closed, because then nobody knows. Nothing is given up
- * twice: a session has at most one key, and asks for one only while it has none.
- *
- * <p><b>Threads and locks.</b> A {@link ClaimState} is used by one call at a time. A wait in the server's queue runs on a thread
- * of its own, because nothing wakes a thread that reads an answer; renewals of several claims run on some, so that one
- * that hangs does not hold up the others.
+ * <p>Each claim and each wait has its own session, with at most one key. The server ends a session that is idle for a
+ * lease. Waits run on separate threads, because a thread that reads from the driver cannot be interrupted.
  */
 final class AdvisoryBackend implements LockBackend, ServerVersions {
 

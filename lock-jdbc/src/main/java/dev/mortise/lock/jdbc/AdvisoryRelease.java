@@ -27,7 +27,7 @@ final class AdvisoryRelease {
         ClaimState state = claims.get(claim);
         if (state != null) {
             if (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
-                // It would end by itself, but late. What it has sent is then overtaken by nothing of this session's.
+                // Abort the other call instead of waiting for its timeout.
                 state.breakOff();
                 if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
                     throw Failures.timeout(
@@ -55,7 +55,7 @@ final class AdvisoryRelease {
         SQLException failure = null;
         boolean effect = false;
         if (session != null && state.isOver()) {
-            // It may break under the statement; and nobody would know what came of that.
+            // The server may end the session during the statement, leaving the outcome unknown.
             sessions.discard(session);
             session = null;
         }
@@ -83,7 +83,7 @@ final class AdvisoryRelease {
         // Its session is closed, or was lost before.
         boolean live = clear(claim, name, end);
         if (!live && effect && failure != null) {
-            // The first request may have ended it, or not: this one found nothing. Asked again the answer is no.
+            // The failed request may have ended the claim, so "false" could be wrong.
             throw Failures.of(dialect, "release " + name, failure, true);
         }
         return live;

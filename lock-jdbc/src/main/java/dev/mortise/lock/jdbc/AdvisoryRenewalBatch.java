@@ -46,7 +46,7 @@ final class AdvisoryRenewalBatch {
         Map<Grant, Kept> answers = new ConcurrentHashMap<>();
         Map<Grant, Long> sinces = new ConcurrentHashMap<>();
         Queue<LockStoreException> failures = new ConcurrentLinkedQueue<>();
-        // The same twice is one.
+        // Removes duplicates.
         Map<String, Grant> asked = new LinkedHashMap<>();
         grants.forEach(grant -> asked.put(grant.name() + "\0" + grant.owner() + "\0" + grant.token(), grant));
         Queue<Grant> waiting = new ConcurrentLinkedQueue<>(asked.values());
@@ -81,7 +81,7 @@ final class AdvisoryRenewalBatch {
         return Renewal.of(live, ended);
     }
 
-    /** On several threads, until all are through or the end has come; who is not through by then goes on for itself. */
+    /** Runs the work on several threads, and waits until the deadline. Unfinished work continues. */
     private void together(Runnable work, int width, Deadline end) {
         List<CompletableFuture<?>> all = new ArrayList<>();
         for (int i = 0; i < width; i++) {
@@ -116,7 +116,7 @@ final class AdvisoryRenewalBatch {
                 state.turn().unlock();
             }
         }
-        // Not of this client, or no more: its row tells.
+        // The claim has no local state, so its row alone decides.
         sessions.uninterrupted("renew " + name, true, end, session -> {
             sinces.put(grant, context.nanoTime());
             answers.put(grant, renewRow(session, grant));
@@ -141,7 +141,7 @@ final class AdvisoryRenewalBatch {
         return new Kept(leases.isEmpty() ? ended ? 0 : Kept.UNKNOWN : leases.get(0), false);
     }
 
-    /** By who has the seat's turn. Sets its since if the claim is live. Throws if nothing is known of it. */
+    /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */
     Kept renew(ClaimState state, Object key, Grant grant, Deadline end) {
         String tried = "renew " + StoredLayout.encode(grant.name());
         long lease = Math.max(1, grant.lease().toMillis());
@@ -168,7 +168,7 @@ final class AdvisoryRenewalBatch {
                 }
                 if (own) {
                     if (kept.lease() == 0 || !kept.had()) {
-                        // It has a key without the row, or the row without a key, which should not be.
+                        // The session has only one of key and row.
                         state.setSession(null);
                         sessions.discard(session);
                     }
@@ -178,12 +178,12 @@ final class AdvisoryRenewalBatch {
                     sessions.giveBack(state, session);
                 }
                 if (known || ++silent > 1) {
-                    // Somebody has its row locked, mostly for a commit: once more, and then it is unknown.
+                    // The row is locked, usually for a commit. One retry, then the result is unknown.
                     return kept;
                 }
             } catch (SQLException e) {
                 last = e;
-                // A statement that only could not have the row leaves the session and its key as they were.
+                // A lock timeout leaves the session and its key intact.
                 if (!own || !dialect.isBusy(e) || dialect.isBroken(e)) {
                     state.setSession(null);
                     sessions.discard(session);

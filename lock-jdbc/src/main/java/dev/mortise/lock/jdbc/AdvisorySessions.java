@@ -28,7 +28,7 @@ final class AdvisorySessions {
     static final long FIRST_NAP = TimeUnit.MILLISECONDS.toNanos(5);
     static final long LONGEST_NAP = TimeUnit.MILLISECONDS.toNanos(200);
 
-    /** Beside the sessions of claims, so many for what has no claim here: clearing rows, looking. */
+    /** Extra sessions for lookups and for clearing rows. */
     static final int OTHERS = 2;
 
     /** A session that was not used for longer is tried before it is used. */
@@ -65,7 +65,7 @@ final class AdvisorySessions {
         T on(AdvisorySession session) throws SQLException;
     }
 
-    /** Over a session without a key, which is left without one; again and again while the database is busy. */
+    /** Runs work that takes no key, and retries while the database is busy. */
     <T> T uninterrupted(String tried, boolean writes, Deadline end, Work<T> work) {
         if (!end.awaitUninterruptibly(others::tryAcquire)) {
             throw Failures.timeout(
@@ -113,7 +113,7 @@ final class AdvisorySessions {
         return StoredLayout.ownRow(session.db().query(dialect.statements().look(), Row::new, name), dialect, tried);
     }
 
-    /** A session without a key that works as far as is known, and that the server ends after this lease; 0 for any. */
+    /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */
     AdvisorySession borrow(long lease, Deadline end) throws SQLException {
         for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
             if (session.age() > session.longestIdle()) {
@@ -166,7 +166,7 @@ final class AdvisorySessions {
     }
 
     void giveBack(ClaimState state, AdvisorySession session) {
-        // First: from now on it may be another's.
+        // First, because another call may borrow the session at once.
         state.uses(null);
         giveBack(session);
     }
@@ -182,7 +182,7 @@ final class AdvisorySessions {
         }
     }
 
-    /** A session of which it is not known what it has. */
+    /** Closes a session whose state is unknown. */
     void discard(@Nullable AdvisorySession session) {
         if (session != null) {
             all.remove(session);
@@ -206,10 +206,10 @@ final class AdvisorySessions {
         }
     }
 
-    /** Closes idle sessions before the server does, and gives up seats whose claims have ended unreleased. */
+    /** Closes idle sessions before the server does, and lets the backend drop expired claims. */
     private void sweep(long at) {
         if (!nextSweep.compareAndSet(at, 0)) {
-            // An earlier one has taken its place, and tells when the next is due.
+            // An earlier sweep replaced this one, and schedules the next.
             return;
         }
         for (AdvisorySession session : List.copyOf(idle)) {
@@ -238,8 +238,7 @@ final class AdvisorySessions {
     void close() {
         closed = true;
         closeIdle();
-        // Those of calls under way, which then fail, and those that have a key: what is left of these claims is their
-        // rows.
+        // Calls in progress fail. Held claims keep their rows until they expire.
         all.forEach(AdvisorySession::abort);
         all.clear();
         threads.shutdown();

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /** This client's advisory claims, and the limits on how many may hold a session or wait at the server. Thread-safe. */
 final class Claims {
-    /** How many wait in the server's queue, each with a session; who comes later comes again. */
+    /** How many acquires may wait in the server's queue. Others poll. */
     static final int WAITING = 8;
 
     /** One for each claim and each wait; the sessions of claims are no more than these. */
@@ -49,7 +49,7 @@ final class Claims {
         queue.release();
     }
 
-    /** One session for it, or a clear word within the patience. */
+    /** Reserves a session for the claim, or throws at the end of the patience. */
     void admit(ClaimState state, Deadline patient, String tried) throws InterruptedException {
         if (state.hasPermit()) {
             return;
@@ -78,7 +78,7 @@ final class Claims {
         state.setPermit(true);
     }
 
-    /** By who has the turn: the claim is none of this client's any more. */
+    /** Forgets the claim and frees its session. Requires its turn. */
     void leave(Claim claim, ClaimState state) {
         AdvisorySession session = state.session();
         if (session != null) {

@@ -15,15 +15,14 @@ import java.util.Set;
 
 /** Acquire and adopt for strategy {@code table}: one conditional statement each. Thread-safe. */
 final class TableAcquisition {
-    /** How soon a loser may come back: about the time of a commit. The caller lengthens it from try to try. */
+    /** The first retry delay suggested to the engine: about one commit. */
     private static final Duration PAUSE = Duration.ofMillis(5);
 
     /** How many names seen held are remembered. Forgetting one costs a statement that writes nothing. */
     private static final int REMEMBERED = 1024;
 
     /**
-     * Names that a try lately found held. The next try looks before it writes: a write that loses waits for the lock
-     * on the whole database, for nothing.
+     * Names recently seen held. Their next attempt reads first, because a losing write can wait for a database lock.
      */
     private final Set<String> heldLately = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
@@ -39,11 +38,10 @@ final class TableAcquisition {
     }
 
     /**
-     * Does not wait for a release: the database cannot tell of one. Waits only for its turn to write, at most for the
-     * patience and the call timeout together.
+     * Does not wait for a release, because the database sends no notification. It waits only for its turn to write.
      *
-     * <p>An interrupt during that wait leaves nothing of this call, because nothing was written yet; one that comes
-     * while a statement runs is left to the caller, together with the answer.
+     * <p>An interrupt during that wait leaves nothing behind. An interrupt during a statement is left set, and the
+     * result is returned.
      */
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long lease = Dialect.leaseMillis(dialect, claim);
@@ -55,7 +53,7 @@ final class TableAcquisition {
         }
         if (heldLately.contains(name)) {
             Row row = connections.look(tried, name, call);
-            // Our own row is one whose grant got lost on the way: ask for it again.
+            // If the row is ours, the grant's response was lost: repeat the request.
             if (row != null && row.live() && !claim.owner().equals(row.owner)) {
                 return held(tried, name, row, call);
             }
@@ -90,9 +88,8 @@ final class TableAcquisition {
     private Attempt held(String tried, String name, Row row, Call call) throws InterruptedException {
         long rest = row.rest;
         if (rest > row.lease + 1) {
-            // No holder was ever promised more than one lease from now, so the clock was set back after that row was
-            // written. Its own end would come late by as much, after a year's step a year. Cut to one lease it comes
-            // after its holder's deadline all the same, and holders who live move it with their next renewal.
+            // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
+            // deadline.
             connections.send(
                     tried,
                     Effect.NONE,
@@ -128,7 +125,7 @@ final class TableAcquisition {
                             .findFirst()
                             .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
             if (grant.isEmpty()) {
-                // Only to refuse a row that is not ours to judge.
+                // Throws if the row has another format or strategy.
                 connections.look(tried, name, call);
             }
             return grant;

@@ -49,7 +49,7 @@ final class TableRenewalBatch {
                 if (from == 0) {
                     throw e;
                 }
-                // What the batches before this one told is known; the rest is in neither list.
+                // Earlier batches count; the remaining grants are unknown.
                 break;
             }
         }
@@ -61,10 +61,10 @@ final class TableRenewalBatch {
         Set<String> silent = new LinkedHashSet<>(keys);
         ask(dialect::renew, silent, asked, call, live, ended);
         if (dialect.silenceMeansEnded()) {
-            // The statement was one, and has committed: what it did not find live had ended by then.
+            // The statement has committed, so a grant that it did not renew has ended.
             silent.forEach(key -> ended.add(grant(asked, key)));
         } else if (!silent.isEmpty()) {
-            // Somebody had these rows locked, mostly for a commit. Once more; what is silent then is unknown.
+            // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
                 ask(dialect::ended, silent, asked, call, live, ended);
                 ask(dialect::renew, silent, asked, call, live, ended);
@@ -75,7 +75,7 @@ final class TableRenewalBatch {
         }
     }
 
-    /** One statement at most. Takes from the keys those that it got an answer for. */
+    /** Sends at most one statement, and removes the answered grants from {@code keys}. */
     private void ask(
             Function<List<Grant>, Dialect.@Nullable Query> question,
             Set<String> keys,

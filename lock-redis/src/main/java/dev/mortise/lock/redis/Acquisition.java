@@ -19,10 +19,10 @@ import redis.clients.jedis.exceptions.JedisNoScriptException;
 
 /** The three ways to obtain a grant: acquire, release and acquire in one round trip, and adopt. Thread-safe. */
 final class Acquisition {
-    /** How soon to come back where nobody tells of releases. */
+    /** The retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(20);
 
-    /** How soon who found the line full asks again. */
+    /** The retry delay of a waiter that found the queue full. */
     private static final long NO_PLACE = TimeUnit.MILLISECONDS.toNanos(50);
 
     private final Settings settings;
@@ -57,7 +57,7 @@ final class Acquisition {
             throw new InterruptedException();
         }
         Deadline end = Deadline.after(patience);
-        // Where messages come already, what is released from here on is told to us.
+        // With an existing subscription, the first request can already join the queue.
         Subscriber.Place place =
                 patience.isZero() || patience.isNegative() ? null : hints.joinIfHeard(keys.channel(), claim.owner());
         boolean inLine = false;
@@ -67,7 +67,7 @@ final class Acquisition {
                 String called = place == null || end.isOver() ? null : hints.asks(place);
                 boolean stood = inLine;
                 inLine |= called != null;
-                // Who cannot be told of anything, or has no more time, leaves the line with this question.
+                // A waiter without a subscription or without time leaves the queue with this request.
                 Reply reply = tryOnce(claim, keys, lease, called == null && stood ? "" : called, stood, end);
                 Grant grant = reply.grant();
                 if (grant != null) {
@@ -84,17 +84,17 @@ final class Acquisition {
                 if (place == null) {
                     place = hints.join(keys.channel(), claim.owner());
                 }
-                // Heard now, but perhaps not yet at this question: another waiter's subscription may have come since.
+                // The subscription may have started after this request was sent.
                 if (called == null || !hints.isHeard(place)) {
                     if (!hints.awaitHeard(place, end.part(settings.context().callTimeout()))) {
                         requireOpen(keys, claim, inLine);
-                        // The caller's own pauses are better than a sleep until the lease ends.
+                        // Without notifications, the engine's polling beats sleeping for the whole lease.
                         if (!inLine) {
                             return Attempt.held(PAUSE, rest);
                         }
                         end = Deadline.after(0);
                     }
-                    // What was released before the subscription was told to nobody: ask again.
+                    // A release before the subscription was missed, so retry.
                     continue;
                 }
                 // A key ends after its last millisecond.
@@ -106,7 +106,7 @@ final class Acquisition {
                 }
                 requireOpen(keys, claim, inLine);
                 if (token > 0) {
-                    // Given for the last question, so after that was sent.
+                    // The lock was passed to the last request, so the lease began after its send.
                     return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, reply.sent()));
                 }
             }
@@ -147,7 +147,7 @@ final class Acquisition {
             return connections.call(
                     Connections.Lane.ACQUIRES,
                     settings.slot(keys),
-                    // The last of several questions has no more time than a single one would have had.
+                    // No request may outlast the patience plus one call timeout.
                     end.plus(callTimeout).part(callTimeout),
                     (link, wait) -> {
                         long since = settings.context().nanoTime();
@@ -176,7 +176,7 @@ final class Acquisition {
                 release.noteUnanswered(claim.owner());
             }
             if (Thread.interrupted()) {
-                // A virtual thread's sockets are closed by it. The caller releases.
+                // An interrupt closes a virtual thread's socket. The engine releases the claim.
                 InterruptedException interrupted = new InterruptedException();
                 interrupted.initCause(e);
                 throw interrupted;
@@ -186,8 +186,8 @@ final class Acquisition {
     }
 
     /**
-     * Both in one packet and over one connection, so that the acquire comes right behind the release. Not where others wait:
-     * it would come before any of them has heard of the release. Nor where a grant needs more than one answer.
+     * Pipelines the release and the next local waiter's acquire. Only releases if other clients wait, because they
+     * would starve, or if a grant needs replicas.
      */
     boolean releaseAndAcquire(Claim claim, Claim next, Consumer<Attempt> passed) {
         StoredLayout keys = settings.keys(claim.name());
@@ -210,9 +210,9 @@ final class Acquisition {
                                     release.request(keys, claim.owner()),
                                     Script.ACQUIRE.run(
                                             acquireKeys(keys, next.owner()), acquireWords(next.owner(), lease, null))));
-                    // First what may have been granted: whatever the other answer is, that is not to be lost track of.
+                    // Handle the acquire first, so that a failed release cannot hide a grant.
                     if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
-                        // Others wait, and he is to stand in line with them; he asks himself.
+                        // Other clients wait, so the local waiter must join their queue itself.
                         return given;
                     }
                     if (both.get(1) instanceof Long rest) {
@@ -223,7 +223,7 @@ final class Acquisition {
                     } else if (both.get(1) instanceof JedisDataException e
                             && Failures.answered(e).mayHaveTakenEffect()) {
                         Object unused = release.send(link, wait, keys, next.owner());
-                    } // Else nothing was granted; he asks himself, and is told why.
+                    } // Otherwise nothing was granted, and the waiter sends its own request.
                     Object answer = both.get(0);
                     if (answer instanceof JedisNoScriptException) {
                         return release.send(link, wait, keys, claim.owner());
@@ -280,7 +280,7 @@ final class Acquisition {
         if (wants != null) {
             words.add(wants);
             if (settings.replicas() == 0 && !settings.slotted()) {
-                // Else a release cannot wait for replicas, or does not know who listens at another server.
+                // A release cannot wait for replicas, nor count subscribers on other Cluster nodes.
                 words.add("given");
             }
         }

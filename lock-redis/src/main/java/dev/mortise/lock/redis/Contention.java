@@ -7,16 +7,16 @@ import java.util.concurrent.TimeUnit;
 
 /** Remembers the names that other clients wait for, so that this client does not starve them. Thread-safe. */
 final class Contention {
-    /** For so long a client that released a name for which others wait lets them go first: the way of a message and back. */
+    /** The head start of other clients after a release: about one round trip. */
     private static final long HEAD_START = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /** For so long it is believed that others wait for what they waited for. A release asks anew. */
+    /** How long a release's report of other waiters stays valid. */
     private static final long LATELY = TimeUnit.SECONDS.toNanos(3);
 
-    /** Until when others go first, by channel. Few, and forgotten. */
+    /** The end of the head start, by channel. */
     private final Map<String, Long> othersFirst = new ConcurrentHashMap<>();
 
-    /** Until when it is believed that others wait for what they waited for at the last release. Few, and forgotten. */
+    /** When the last report of other waiters expires, by channel. */
     private final Map<String, Long> othersLately = new ConcurrentHashMap<>();
 
     private final Subscriber hints;
@@ -25,10 +25,7 @@ final class Contention {
         this.hints = hints;
     }
 
-    /**
-     * This client hears of its own release before anybody else does, and would get the lock again and again while the others
-     * are still on their way. Without patience nobody waits.
-     */
+    /** Waits out the head start, within the patience. The releasing client would otherwise always win. */
     void letOthersFirst(StoredLayout keys, Deadline patience) throws InterruptedException {
         Long until = othersFirst.isEmpty() ? null : othersFirst.remove(keys.channel());
         if (until != null) {
@@ -36,9 +33,7 @@ final class Contention {
         }
     }
 
-    /**
-     * @param ended what a release said
-     */
+    /** Records the reply of {@code release.lua}. */
     void noteWhoWaits(StoredLayout keys, long ended) {
         boolean others = ended < 0 || (ended > 1 && ended - 1 > (hints.hears(keys.channel()) ? 1 : 0));
         if (others) {
@@ -58,7 +53,7 @@ final class Contention {
         }
     }
 
-    /** Whether other clients waited for it lately, as far as this one was told by its own releases. */
+    /** Whether a recent release reported waiters in other clients. */
     boolean othersWait(StoredLayout keys) {
         Long until = othersLately.isEmpty() ? null : othersLately.get(keys.channel());
         return until != null && until - System.nanoTime() > 0;

@@ -20,24 +20,20 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * Locks in one Redis. A claim is a key with an owner, a token and an end by the server's clock; each step is one script,
- * so that nothing comes in between, and one exchange.
+ * Locks in one Redis. A claim is a key with an owner and a token, which expires by the server's clock. Each operation
+ * is one atomic script.
  *
- * <p>Tokens need no counter that lives for ever: a new one is larger than that of the last day's last grant, and not
- * below the server's clock in microseconds.
+ * <p>Tokens need no permanent counter: a new one exceeds the last token of the past day, and is at least the server's
+ * clock in microseconds.
  *
- * <p>An acquire that arrives after its release, by another connection or late, finds a mark and takes nothing.
+ * <p>An acquire that arrives after its release finds a marker and takes nothing.
  */
 final class RedisBackend implements LockBackend, ServerVersions {
 
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
-            // Not a restart: a server that is killed loses what it had not written yet, by default the last minutes.
-            // Not a
-            // failover: replicas are behind. Not a clock step: leases end by the wall clock.
+            // A restart loses unsaved writes, a failover loses unreplicated ones, and a clock step ends leases early.
             .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS)
-            // Whatever is lost, the clock goes on. It takes the loss of the fence and a clock set back by more than
-            // that
-            // took to see a token again.
+            // A token repeats only if the fence key is lost and the clock is also set back.
             .tokensSurvive(
                     StoreEvent.RELEASE_AND_EXPIRY,
                     StoreEvent.CLIENT_CRASH,
@@ -160,7 +156,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     @Override
     public void close() {
-        // Who stands in line could be given a lock that nobody takes.
+        // Waiters leave their queues first, or a release could pass them a lock that nobody uses.
         hints.close(settings.context().callTimeout().dividedBy(4));
         connections.close();
     }

@@ -20,14 +20,14 @@ import redis.clients.jedis.exceptions.JedisNoScriptException;
 final class Release {
     private static final Logger LOG = System.getLogger(Release.class.getName());
 
-    /** How long an acquire may be on its way: as long as networks keep things, and the marks of release.lua stay. */
+    /** How long a request may be delayed in the network. The markers of release.lua last as long. */
     private static final long ON_ITS_WAY = TimeUnit.MINUTES.toNanos(10);
 
     private final AtomicBoolean toldOfSilence = new AtomicBoolean();
 
     /**
-     * Owners who stood in line when a question of theirs remained without an answer, until that must have arrived: they may have
-     * the lock, and it would take the lock again after their release.
+     * Queued owners with an unanswered request, and when it must have arrived. Their release leaves a marker, so that
+     * the late request cannot retake the lock.
      */
     private final Map<String, Long> unanswered = new ConcurrentHashMap<>();
 
@@ -52,10 +52,10 @@ final class Release {
     }
 
     /**
-     * Out of the line, or with what he has been given there. Whoever called releases, too, but perhaps not before a release gives
-     * him the lock, and never after a close.
+     * Leaves the queue now. The engine's release may come after the lock was passed to this waiter, and never comes
+     * after a close.
      *
-     * @return whether nothing is left of him
+     * @return whether the store acknowledged
      */
     boolean tryRelease(Claim claim) {
         try {
@@ -67,7 +67,7 @@ final class Release {
         }
     }
 
-    /** Over the connection of the acquire. If that fails it is the caller's: it releases after every exception. */
+    /** Releases over the acquire's connection. If that fails, the engine retries. */
     void giveBack(Link link, Deadline wait, StoredLayout keys, Claim claim) {
         try {
             Object unused = send(link, wait, keys, claim.owner());
@@ -77,10 +77,10 @@ final class Release {
     }
 
     /**
-     * Redis writes first to whom it had something to say last. Where others wait it has to answer us something before, so that
-     * who is given the lock hears of it before we do, and before we ask for the next.
+     * Redis flushes first to the client that most recently got its first pending reply. If others wait, a {@code TIME}
+     * before the release makes the next holder hear of it before this client does.
      *
-     * @return a number, or text: what the script says
+     * @return the script's reply: a number, or an error text
      */
     Object send(Link link, Deadline wait, StoredLayout keys, String owner) {
         List<String> names = releaseKeys(keys, owner);

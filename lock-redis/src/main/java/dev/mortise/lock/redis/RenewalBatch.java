@@ -65,7 +65,7 @@ final class RenewalBatch {
         }
     }
 
-    /** When most have answered, those that have not by some time later are left unknown: the others must not wait. */
+    /** Once one server has responded, the others get a quarter of the call timeout; their leases then stay unknown. */
     private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
             throws StoreFailure, InterruptedException {
         CountDownLatch left = new CountDownLatch(groups.size());
@@ -85,7 +85,7 @@ final class RenewalBatch {
         long most = wait.left() - settings.context().callTimeout().toNanos() / 4;
         while (left.getCount() > 0 && wait.left() > 0 && !connections.isClosed()) {
             if (left.getCount() < groups.size() && most > 0) {
-                // At least one server is well, and so are its answers.
+                // Confirmed renewals must not wait for a slow server.
                 boolean unused = wait.part(settings.context().callTimeout().dividedBy(4))
                         .await(left::await, connections::isClosed);
                 return;
@@ -96,7 +96,7 @@ final class RenewalBatch {
 
     private record Asked(Grant grant, StoredLayout keys, int slot) {}
 
-    /** What the servers said, in whatever order they said it. For any thread. */
+    /** Collects the results from all servers. Thread-safe. */
     private static final class Answers {
         private final List<Grant> live = new ArrayList<>();
         private final List<Grant> ended = new ArrayList<>();
@@ -130,7 +130,7 @@ final class RenewalBatch {
         }
     }
 
-    /** These are at one server; or some are elsewhere by now, where it says so. */
+    /** Renews at one server, and follows its redirects. */
     private void renew(List<Asked> group, Deadline wait, Answers answers) throws StoreFailure, InterruptedException {
         Elsewhere elsewhere = new Elsewhere();
         renew(group, null, wait, answers, elsewhere);
@@ -163,7 +163,7 @@ final class RenewalBatch {
                     note(batches.get(i), leases, since, durable, answers);
                 } else if (all.get(i) instanceof JedisDataException e) {
                     connections.learn(batches.get(i).get(0).slot(), link, e);
-                    // A single one goes where it is told by itself.
+                    // Connections follows the redirect of a single batch itself.
                     if (!settings.slotted() || batches.size() == 1 || !elsewhere.note(batches.get(i), e)) {
                         error = e;
                     }
@@ -176,7 +176,7 @@ final class RenewalBatch {
         });
     }
 
-    /** Once; who is sent on again is left unknown, and asked for with the next renewal. */
+    /** Follows one redirect. A lease that is redirected again stays unknown until the next renewal. */
     private void follow(List<Asked> group, @Nullable HostAndPort first, Deadline wait, Answers answers)
             throws InterruptedException {
         try {
@@ -186,7 +186,7 @@ final class RenewalBatch {
         }
     }
 
-    /** What is, or is on its way, elsewhere. */
+    /** Redirected leases, by target server. */
     private static final class Elsewhere {
         final Map<HostAndPort, List<Asked>> moved = new LinkedHashMap<>();
         final Map<HostAndPort, List<Asked>> asked = new LinkedHashMap<>();
@@ -195,7 +195,7 @@ final class RenewalBatch {
             return moved.isEmpty() && asked.isEmpty();
         }
 
-        /** False if the error says nothing of that. */
+        /** Returns false if the error is not a redirect. */
         boolean note(List<Asked> batch, JedisDataException error) {
             if (!(error instanceof JedisRedirectionException to)) {
                 return false;
@@ -233,7 +233,7 @@ final class RenewalBatch {
         return batches;
     }
 
-    /** One exchange; a second one with the text of the script for the runs before which the server did not have it. */
+    /** Sends the batches in one exchange, and resends those that got NOSCRIPT with the script's text. */
     private static List<Object> renewed(Link link, Deadline wait, List<List<Asked>> batches) {
         List<Object> answers = new ArrayList<>(link.exchange(
                 wait, batches.stream().map(batch -> renewal(batch, false)).toList()));

@@ -41,7 +41,7 @@ final class Replicas {
                 return;
             }
         } catch (JedisDataException e) {
-            error = e; // Not of the grant: that has been made.
+            error = e; // WAIT failed, but the grant exists.
         }
         boolean undone = false;
         try {
@@ -61,7 +61,7 @@ final class Replicas {
                 error);
     }
 
-    /** Half of the time that is left is for giving back. */
+    /** Uses half of the remaining time, and leaves the rest for a release. */
     private long waitForReplicas(Link link, Deadline wait) {
         long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
         Object answer = link.exchange(

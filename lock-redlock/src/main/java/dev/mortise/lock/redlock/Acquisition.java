@@ -45,12 +45,12 @@ final class Acquisition {
     /** The ticker before the first send. The lease counts from here, whatever round is granted. */
     private final long sent;
 
-    /** A decision that comes later than this after {@link #sent} is none. */
+    /** The longest time after {@link #sent} at which a grant still counts. */
     private final long cap;
 
     private final long budget;
 
-    /** Where in the order of nodes those begin that are asked first. */
+    /** Where the preferred majority starts in the shared order of servers. */
     private final int first;
 
     // Guarded by this object.
@@ -64,7 +64,7 @@ final class Acquisition {
     /** The last round in which each was asked. */
     private final int[] asked;
 
-    /** How many threads are sending, and what waits for them: nobody is to release what is yet to be sent. */
+    /** The number of threads that are sending. A decision waits for them, so that no release precedes its proposal. */
     private int sending;
 
     private @Nullable Runnable afterwards;
@@ -220,7 +220,7 @@ final class Acquisition {
         boolean voted = vote != null && vote.answer().votes();
         health.doubt(node, !voted);
         if (vote == null || !voted || vote.answer() == Answer.MINE) {
-            // What was acquired before may be everywhere, and has to be lengthened and released there.
+            // An existing claim may be on all servers, and must be extended and released there.
             widen(number);
         }
         Runnable what;
@@ -243,7 +243,7 @@ final class Acquisition {
         run(what);
     }
 
-    /** Who was asked has answered, and it is not decided; unless more were being asked meanwhile. */
+    /** Widens a round that is undecided although all its servers have responded. */
     private void stuck(int number) {
         synchronized (this) {
             if (waits()) {
@@ -269,7 +269,7 @@ final class Acquisition {
         run(what);
     }
 
-    /** Whether somebody who was asked has yet to answer. Called under the lock. */
+    /** Whether a response is outstanding. Requires the monitor. */
     private boolean waits() {
         for (int i = 0; i < quorum.size(); i++) {
             if (asked[i] == round && votes[i] == null && silent[i] == null) {
@@ -285,14 +285,14 @@ final class Acquisition {
                 return;
             }
             if (sending > 0) {
-                afterwards = what; // Instead of an earlier one: it knows more.
+                afterwards = what; // Replaces an earlier decision, which had fewer votes.
                 return;
             }
         }
         what.run();
     }
 
-    /** What is to be done now that one more answer is known; null if it is too early. Called under the lock. */
+    /** Counts the votes, and returns the next action, or null if more votes are needed. Requires the monitor. */
     private @Nullable Runnable decide() {
         int ok = 0;
         int mine = 0;
@@ -338,7 +338,7 @@ final class Acquisition {
         if (ok + left >= quorum.majority()) {
             return null;
         }
-        // Where nobody holds it, we are only late: tokens of other names stand in for a fence that has expired.
+        // Without a holder, the token was only too small, so more rounds are allowed.
         boolean more = round < (held == 0 ? 3 * ROUNDS : ROUNDS) && quorum.now() - sent < budget;
         if (more && ok + behind >= quorum.majority()) {
             int number = round + 1;
@@ -356,7 +356,7 @@ final class Acquisition {
                     "compare the clocks of servers and clients");
         }
         if (voters >= quorum.majority()) {
-            // Where nobody holds it, others were faster each time; or there was no time, which is no answer.
+            // Without a holder, either rivals won every round, or the time ran out.
             return held > 0 || quorum.now() - sent < budget
                     ? refuse()
                     : fail(
@@ -445,8 +445,7 @@ final class Acquisition {
     }
 
     /**
-     * Ends the attempt, and removes this owner's key wherever it may be, or may come to be. Waits for those servers
-     * that are known to have had it.
+     * Ends the attempt, and releases at every server that has or may get the key. Waits for those that accepted it.
      */
     private Runnable giveBack(Runnable then) {
         boolean[] release = new boolean[quorum.size()];
@@ -487,7 +486,7 @@ final class Acquisition {
         };
     }
 
-    /** The caller does not want it any more. What it had, or gets yet, is given back; if it is granted, nothing happens. */
+    /** Cancels the attempt and releases its keys. Does nothing after a decision. */
     void abandon() {
         Runnable what;
         synchronized (this) {

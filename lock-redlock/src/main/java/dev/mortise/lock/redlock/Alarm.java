@@ -1,11 +1,11 @@
 package dev.mortise.lock.redlock;
 
-/** How the protocol waits. */
+/** The protocol's timer. */
 interface Alarm {
     /**
-     * Runs the work once after this time, in nanoseconds, on any thread.
+     * Runs the work once after this many nanoseconds, on any thread.
      *
-     * @return takes it back; too late is no mistake
+     * @return cancels the work; harmless after it has run
      */
     Runnable after(long nanos, Runnable work);
 }

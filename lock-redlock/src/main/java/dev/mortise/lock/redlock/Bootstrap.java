@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Checks a deployment when a client connects, and initialises one in which no server has data. Thread-safe. */
 final class Bootstrap {
-    /** How often servers are looked at again that may be about to be initialised. */
+    /** How often to recheck servers that another client may be initialising. */
     private static final int LOOKS = 3;
 
     private boolean initialising;
@@ -31,8 +31,8 @@ final class Bootstrap {
     }
 
     /**
-     * Finds out what the servers are, and initialises a new deployment, which takes a longest lease: a client cannot tell
-     * it from one that was flushed while locks are held.
+     * Reads the servers' state. Initialising a new deployment takes one longest lease, because it looks the same as
+     * one that was flushed while locks were held.
      */
     CompletableFuture<Void> start() {
         return quorum.memories(-1, quorum.size() + 1).thenCompose(found -> {
@@ -42,7 +42,7 @@ final class Bootstrap {
                         tally.answers + " of " + quorum.size() + " servers answered, no majority",
                         "check that the servers run and can be reached"));
             }
-            // Also where nobody remembers: it notes since when each is known to have lost its memory.
+            // Needed even if no server has data: it records when each loss was first seen.
             StoreFailure differ = agree(tally);
             if (differ != null) {
                 return CompletableFuture.failedFuture(differ);
@@ -62,8 +62,8 @@ final class Bootstrap {
     }
 
     /**
-     * Done when enough servers remember. Where too few do, they may be about to be initialised, by this client or another: they
-     * are looked at again, a node timeout later.
+     * Completes when enough servers have data. Otherwise rechecks after a node timeout, because an initialisation may
+     * be in progress.
      */
     private CompletableFuture<Void> remembered(Tally tally, int looks, Function<Tally, StoreFailure> few) {
         StoreFailure differ = agree(tally);
@@ -80,7 +80,7 @@ final class Bootstrap {
                         .thenCompose(found -> remembered(new Tally(found), looks - 1, few));
     }
 
-    /** Takes over the terms of those that remember, and sees what they know. */
+    /** Adopts the stored terms and the highest token. Returns a failure if the terms conflict. */
     private @Nullable StoreFailure agree(Tally tally) {
         Terms common = tally.stored;
         if (tally.differ) {
@@ -113,7 +113,7 @@ final class Bootstrap {
         private long high;
         private long clock;
 
-        /** The longest until a longest lease has gone by since a server lost its memory, in microseconds. */
+        /** Microseconds until the latest data loss is one longest lease old. */
         private long wait;
 
         private @Nullable Terms stored;
@@ -127,7 +127,7 @@ final class Bootstrap {
                     clock = Math.max(clock, memory.nowMicros());
                     if (memory.lost()) {
                         lost++;
-                        // Where the clock was set back after the mark was made, from now.
+                        // If the clock was set back since the mark, count from now.
                         long from = Math.min(memory.markAtMicros(), memory.nowMicros());
                         wait = Math.max(wait, from + quorum.terms().longestMillis() * 1000 - memory.nowMicros());
                     } else {
@@ -202,7 +202,7 @@ final class Bootstrap {
                 .thenCompose(x -> quorum.memories(-1, quorum.size() + 1))
                 .thenCompose(found -> {
                     Tally second = new Tally(found);
-                    // Every mark is unchanged: between the two passes there was an instant at which nobody remembered.
+                    // Unchanged marks prove that, between the two reads, no server had data.
                     if (!second.sameMarks(first)) {
                         return begunByAnother(second);
                     }
@@ -225,7 +225,7 @@ final class Bootstrap {
         return remembered(found, LOOKS, few -> few.unavailable("the servers changed meanwhile", "try again"));
     }
 
-    /** Gives each of these servers that has lost its memory a new one. The names of those that took it. */
+    /** Initialises each server without data, and returns the names of those that accepted. */
     private CompletableFuture<List<String>> write(Tally tally, long floor, boolean atOnce) {
         CompletableFuture<List<String>> result = new CompletableFuture<>();
         List<String> written = new ArrayList<>();
@@ -258,12 +258,12 @@ final class Bootstrap {
     }
 
     /**
-     * An operator's act: gives every server without memory a new one, to vote at once. What is held by a majority that has
-     * lost its memory less than a longest lease ago can then be given to a second holder, with a larger token.
+     * The operator's {@code mortise init}: lets every server without data vote at once. A lock that a majority lost
+     * within the last longest lease can then get a second holder, with a larger token.
      *
-     * <p>The floor is above every token that a server can have accepted: none was further ahead of its clock.
+     * <p>The floor is above every token that a server can have accepted, given the limit on tokens ahead of its clock.
      *
-     * @return the servers that were given a memory
+     * @return the servers that were initialised
      */
     CompletableFuture<List<String>> repair() {
         return quorum.memories(-1, quorum.size() + 1).thenCompose(found -> {

@@ -1,14 +1,14 @@
 package dev.mortise.lock.redlock;
 
-/** What came of an acquire. */
+/** The result of an acquire. */
 sealed interface Outcome {
     /** A majority has this token. The lease counts from {@code since}, a reading of the ticker. */
     record Granted(long token, long since) implements Outcome {}
 
     /**
-     * Others have it. What this owner had is given back, and it must not ask again.
+     * Another owner holds the lock. This owner's keys are released, and it must not be reused.
      *
-     * @param restMillis when enough servers will be free unless something is renewed; -1 if that is not known
+     * @param restMillis when a majority will be free unless the holder renews; -1 if unknown
      */
     record Held(long restMillis) implements Outcome {}
 }

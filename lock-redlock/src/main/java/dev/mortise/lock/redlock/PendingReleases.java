@@ -14,7 +14,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * Thread-safe.
  */
 final class PendingReleases {
-    /** At most so many for each server; those that are dropped end by themselves. */
+    /** The limit per server. The keys of dropped releases expire. */
     private static final int MAX_PENDING = 1000;
 
     private static final long FIRST_PAUSE = 5 * MILLI;
@@ -70,7 +70,7 @@ final class PendingReleases {
         Runnable unused = quorum.after(pause, () -> retry(node));
     }
 
-    /** Sends the oldest again; the others when that is acknowledged, so that a server that is down is asked rarely. */
+    /** Retries the oldest release alone, so that a server that is down gets few requests. */
     private void retry(int node) {
         Backlog backlog = backlogs.get(node);
         Pending first;

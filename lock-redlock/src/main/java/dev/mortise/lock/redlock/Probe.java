@@ -32,7 +32,7 @@ final class Probe {
         return versions;
     }
 
-    /** Looks at each server once. A minority may be down; what is no independent, fit master is refused. */
+    /** Tolerates an unreachable minority, but no unsuitable server. */
     void run(String tried, List<RedisNode> nodes) {
         // A JVM that has just begun can be too slow for the node timeout.
         for (int tries = 1; !probe(tried, nodes, tries == PROBES); tries++) {

@@ -28,10 +28,10 @@ final class Quorum {
     /** The nodes by name, so that clients agree on who is asked first, in whatever order they list them. */
     private final int[] order;
 
-    /** Q: any two sets of so many servers meet. */
+    /** Any two sets of this size intersect. */
     private final int majority;
 
-    /** R: so many servers meet every majority. For odd N it is Q. */
+    /** A set of this size intersects every majority. For an odd number of servers it equals the majority. */
     private final int readers;
 
     private final LongSupplier ticker;
@@ -119,7 +119,7 @@ final class Quorum {
         closed = true;
     }
 
-    /** What a holder does not count on: 1 % for clocks of different speed, and 2 ms for their grain. In nanoseconds. */
+    /** The safety margin of a lease in nanoseconds: 1 % for clock drift, and 2 ms for clock resolution. */
     static long margin(long leaseMillis) {
         return leaseMillis * MILLI / 100 + 2 * MILLI;
     }
@@ -142,9 +142,9 @@ final class Quorum {
     }
 
     /**
-     * Asks servers, until it is decided, or all have answered, or the node timeout is over.
+     * Sends a request to the servers, and counts responses until they decide, all are in, or the node timeout passes.
      *
-     * @param those 0 for each that need not be asked, because its answer is known; null for none
+     * @param those 0 for each server to skip and count as answered; null to skip none
      */
     <A> void gather(int @Nullable [] those, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
         Object guard = new Object();
@@ -208,9 +208,9 @@ final class Quorum {
     }
 
     /**
-     * The memories of all servers but one, or why there is none: {@link Memory}, or a text.
+     * Reads the state of all servers except {@code without}. Each element is a {@link Memory} or a failure text.
      *
-     * @param enough ends early when so many remember
+     * @param enough completes early when this many servers have data
      */
     CompletableFuture<List<Object>> memories(int without, int enough) {
         CompletableFuture<List<Object>> result = new CompletableFuture<>();
@@ -265,7 +265,7 @@ final class Quorum {
         then(CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new)), (x, failure) -> then.run());
     }
 
-    /** As whenComplete, but an exception of ours does not vanish in a future that nobody looks at. */
+    /** Like {@code whenComplete}, but logs an exception from the handler. */
     <T> void then(CompletableFuture<T> future, BiConsumer<@Nullable T, @Nullable Throwable> handler) {
         CompletableFuture<T> unused = future.whenComplete((value, failure) -> {
             try {

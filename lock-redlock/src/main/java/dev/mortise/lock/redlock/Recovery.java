@@ -33,15 +33,15 @@ final class Recovery {
     }
 
     /**
-     * The end of every attempt that could still count on what this server said before it lost its memory: on our own
-     * ticker, because a step of the server's clock would end it early.
+     * The time after which no attempt can still count a vote from before the data loss. It runs on the client's
+     * ticker, because a step of the server's clock could shorten it.
      */
     private long settling() {
         long attempt = quorum.terms().attemptMillis();
         return attempt * MILLI + Quorum.margin(attempt);
     }
 
-    /** A server says that it has lost its memory. It is given a new one when every attempt from before is decided. */
+    /** Handles a server's report of data loss. The server is readmitted after {@link #settling}. */
     void sighted(int node, String mark) {
         long now = quorum.now();
         Sighting sighting;

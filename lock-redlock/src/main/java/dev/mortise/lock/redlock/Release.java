@@ -17,9 +17,9 @@ final class Release {
     }
 
     /**
-     * Removes this owner's key wherever it may be. Complete when a majority has none.
+     * Completes when a majority no longer has the owner's key.
      *
-     * @return whether a majority may have had it, and it was removed where there is an answer
+     * @return whether a key was removed and a majority may have had it
      */
     CompletableFuture<Boolean> release(String name, String owner) {
         CompletableFuture<Boolean> result = new CompletableFuture<>();

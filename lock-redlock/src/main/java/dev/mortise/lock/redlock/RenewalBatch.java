@@ -37,7 +37,7 @@ final class RenewalBatch {
      */
     CompletableFuture<Result> renew(List<Kept> kept, long[] deadlines) {
         CompletableFuture<Result> result = new CompletableFuture<>();
-        // Else those who have never been asked for a claim would deny it.
+        // A server that never saw the claim would vote that it has ended.
         widening.beforeRenewal(kept);
         long since = quorum.now();
         int[] yes = new int[kept.size()];
@@ -47,7 +47,7 @@ final class RenewalBatch {
             public void on(int node, Renewed answer) {
                 String mark = answer.mark();
                 if (mark != null) {
-                    // It may have kept the keys, and count again once it has joined: neither yes nor no.
+                    // The server may still have the keys and rejoin, so this is no vote.
                     recovery.sighted(node, mark);
                     return;
                 }

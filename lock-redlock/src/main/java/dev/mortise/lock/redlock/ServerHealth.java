@@ -32,8 +32,8 @@ final class ServerHealth {
                 tokens.distrustWallClock();
             }
             case NO_MEMORY -> recovery.sighted(node, vote.detail());
-            // An accepted token is no news before it is granted: seen, it would be proposed again, and refused again by
-            // those that find it too far ahead.
+            // An accepted token counts only once granted. Otherwise it would be proposed again to servers that find it
+            // too far ahead.
             case OK, MINE, OTHER_TERMS -> {}
         }
     }

@@ -4,10 +4,10 @@ import java.util.function.LongSupplier;
 
 /** Chooses the tokens that this client proposes. Thread-safe. */
 final class TokenSource {
-    /** X: how far before a server's clock a token may be that a client took from its own wall clock. A day. */
+    /** How far a token from a client's wall clock may be ahead of a server's clock: one day. */
     static final long AHEAD_MICROS = 86_400_000_000L;
 
-    /** Beyond it a script's numbers, which are doubles, no longer tell neighbours apart. In the year 2255. */
+    /** Lua's numbers are exact only below this. In microseconds it is the year 2255. */
     static final long TOKENS_END = 1L << 53;
 
     /** The largest token known to be in use, of any name. */
@@ -29,7 +29,7 @@ final class TokenSource {
 
     record Choice(long token, long aheadMicros) {}
 
-    /** A server told of a token. What is larger than it may be proposed. */
+    /** Records a token that a server reported. */
     void see(long token) {
         long now = quorum.now() / 1000;
         synchronized (this) {
@@ -54,7 +54,7 @@ final class TokenSource {
         }
     }
 
-    /** The token after one was too far ahead: the next one, not the clock, which would be refused again and again. */
+    /** The token after a "too far ahead" refusal. It ignores the clock, which would be refused again. */
     Choice next() {
         synchronized (this) {
             return new Choice(seen + 1, 2 * AHEAD_MICROS);

@@ -35,7 +35,7 @@ final class Widening {
     /** Whether an alarm is set for them. */
     private boolean widening;
 
-    /** Owners whose keys may be anywhere, until they are released: who asks for one again has to ask all. */
+    /** Unreleased owners whose keys may be on any server. */
     private final Set<String> everywhere = new LinkedHashSet<>();
 
     /** When servers that nobody needed were last asked anything. */
@@ -107,7 +107,7 @@ final class Widening {
             everywhere.remove(owner);
             claim = narrow.get(owner);
             if (claim != null && claim.widens) {
-                claim.released = true; // Who asks the others releases it there, behind that.
+                claim.released = true; // The widening thread releases it after its proposals.
             } else if (claim != null) {
                 narrow.remove(owner);
             }
@@ -130,7 +130,7 @@ final class Widening {
         Runnable unused = quorum.after(MOMENT, this::widenAll);
     }
 
-    /**  Of more than so many the eldest are forgotten, which can cost a key that stays for a lease. */
+    /** Records that the owner's keys may be on any server. Dropping the oldest entry can leave a key for one lease. */
     synchronized void everywhere(String owner) {
         everywhere.add(owner);
         if (everywhere.size() > MOST_EVERYWHERE) {
@@ -204,7 +204,7 @@ final class Widening {
         }
     }
 
-    /** Looks now and then at those who were not asked: they may be gone, or without memory, and nobody would know. */
+    /** Occasionally polls the servers that were not asked, whose outage or data loss would otherwise go unnoticed. */
     void look(int[] asked) {
         if (Quorum.spared(asked) == 0) {
             return;

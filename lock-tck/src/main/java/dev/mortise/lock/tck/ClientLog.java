@@ -59,12 +59,12 @@ final class ClientLog {
         }
         int end = all.length;
         while (end > 0 && all[end - 1] != '\n') {
-            end--; // The last line of one that was killed.
+            end--; // A killed process may leave a partial line.
         }
         new String(all, 0, end, StandardCharsets.UTF_8).lines().forEach(line -> lines.add(line.split(" ", -1)));
     }
 
-    /** Of the leases that it holds, as far as it is known. */
+    /** The deadlines of the leases that the client holds, by attempt. */
     Map<Integer, Long> deadlines() {
         Map<Integer, Long> deadlines = new HashMap<>();
         for (String[] w : lines) {
@@ -85,7 +85,7 @@ final class ClientLog {
         if (kill == null) {
             return;
         }
-        // From its death on nothing more was sent, and what had been was carried out soon.
+        // Requests in flight at the kill took effect within a call timeout, if at all.
         long dead = kill.until + callTimeout;
         asked.forEach((attempt, at) -> add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, at, dead));
         adopting.forEach((attempt, w) -> adopted(attempt, w, Outcome.UNKNOWN, dead));
@@ -114,7 +114,7 @@ final class ClientLog {
             case "refused" -> {
                 long begun = asked(attempt, at);
                 if (!hadItself(name.getOrDefault(attempt, ""), begun)) {
-                    // What a refusal says of the rest is not told to users.
+                    // The client API does not expose the holder's remaining time.
                     history.add(event(attempt, Op.ACQUIRE, Outcome.REFUSED, begun, at)
                             .value(-1));
                 }
@@ -144,7 +144,7 @@ final class ClientLog {
             }
             case "unheired" -> adopted(attempt, adopting.remove(attempt), Outcome.REFUSED, at);
             case "unadopted" -> adopted(attempt, adopting.remove(attempt), Outcome.UNKNOWN, at);
-            // Some time between two looks; it had been asked for before the first, perhaps.
+            // The renewal was confirmed between two samples, and may have been sent before the first.
             case "held" -> {
                 long earliest = Math.max(granted.getOrDefault(attempt, at), Long.parseLong(w[3]) - callTimeout);
                 history.add(event(attempt, Op.RENEW, Outcome.DONE, Math.min(earliest, at), at)
@@ -221,8 +221,7 @@ final class ClientLog {
     }
 
     /**
-     * Whether this client had a lease of that name after then. As long as it counts on one it does not ask the store,
-     * also where that has been taken away, and while it releases there may be no time left to ask.
+     * Whether the client itself held this lock after {@code then}. Such a refusal need not have come from the store.
      */
     private boolean hadItself(String lock, long then) {
         return Stream.of(held, releasing.keySet()).flatMap(Set::stream).anyMatch(own -> lock.equals(name.get(own)))
@@ -240,7 +239,7 @@ final class ClientLog {
         held.add(attempt);
     }
 
-    /** As if the lease counted from here: its deadline is what was told. */
+    /** Derives the start of a lease from its reported deadline. */
     private long since(String deadline) {
         return Long.parseLong(deadline) - length + Event.margin(length);
     }

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The kit's backend instances for the store under test. They open on first use, and again after {@link #close}. */
 final class Clients {
-    /** Scenarios with faults side by side, where the store has so many networks. */
+    /** How many scenarios with faults run at once, if the store offers separate networks. */
     private static final int PLACES = 4;
 
     private final List<List<LockBackend>> clients = new ArrayList<>();
@@ -26,9 +26,9 @@ final class Clients {
     }
 
     /**
-     * Where a scenario is played.
+     * The clients that play a scenario.
      *
-     * @param faults that befall the clients here and no others; null if scenarios beside this one have the same clients' network
+     * @param faults faults that affect only these clients; null if other scenarios share their network
      */
     record Place(
             Store store,
@@ -63,7 +63,7 @@ final class Clients {
         return new Place(store, ofWorker(0), store.faults().orElse(null));
     }
 
-    /** Views of the store whose faults are their own; or the store alone, with all of its clients. */
+    /** Views of the store with separate faults, or the store itself if it offers none. */
     List<Place> apart() throws Exception {
         while (apart.size() < PLACES) {
             Store view = store.apart().orElse(null);
@@ -79,10 +79,7 @@ final class Clients {
         return apart;
     }
 
-    /**
-     * Those that scenarios were played with, until some are needed again: what befalls the store later would have them all
-     * connect again, and take its time from those that it is about.
-     */
+    /** Closes all clients, so that their reconnections do not slow the tests of store faults. */
     void close() throws Exception {
         List<Task> closing = new ArrayList<>();
         synchronized (this) {

@@ -18,14 +18,14 @@ final class FailureShrinker {
         this.runner = runner;
     }
 
-    /** Exactly in virtual time; as far as the time goes on a real store, where a failure does not come each time. */
+    /** Exhaustive in virtual time. On a real store, where a failure may not recur, the time budget ends it. */
     Failure shrink(Failure failure) throws InterruptedException {
         Rule rule = failure.finding().rule();
         if (failure.scenario().steps().isEmpty()) {
             return failure;
         }
         Failure[] best = {failure};
-        // Whoever breaks many rules wants to read of them, not to wait.
+        // The shared budget keeps a run with many failures short.
         Duration most = settings.delays().shrinking(failure.byProcesses());
         Duration left = settings.delays().shrinking().minus(shrinking);
         long began = System.nanoTime();
@@ -45,7 +45,7 @@ final class FailureShrinker {
                         }
                     }
                 } catch (IOException | LockStoreException e) {
-                    // No process can be had any more; what was found is evidence all the same.
+                    // The client processes cannot start; the failure found so far still stands.
                     return false;
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();

@@ -36,7 +36,7 @@ final class Findings {
     /** How often each fault was begun, in tests of one rule and in scenarios. */
     private final Map<Fault, Integer> caused = new EnumMap<>(Fault.class);
 
-    /** Of what is not declared. */
+    /** Harm observed under events that the backend does not declare to survive. */
     private final List<Shown> shown = new ArrayList<>();
 
     /** The first finding of a rule. */
@@ -77,7 +77,7 @@ final class Findings {
     private synchronized void note(
             Scenario scenario, Duration lease, History history, Verdict verdict, boolean byProcesses) {
         verdict.tries().forEach((rule, many) -> tries.merge(rule, many, Integer::sum));
-        // A client that is stopped, or whose store a fault has befallen, need not be answered in time.
+        // A stopped client, or a faulty store, may miss its timeouts.
         if (!byProcesses) {
             for (Event e : history.events()) {
                 answers.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
@@ -123,7 +123,7 @@ final class Findings {
         return answers.containsKey(Op.HOLD_UP);
     }
 
-    /** An answer now and then may be late on a busy machine; one in five is a backend that does not answer. */
+    /** Describes an operation for which more than a fifth of the calls got no response; null if there is none. */
     synchronized @Nullable String silence() {
         for (Map.Entry<Op, Map<Outcome, Integer>> each : answers.entrySet()) {
             Map<Outcome, Integer> many = each.getValue();
@@ -138,7 +138,7 @@ final class Findings {
         return null;
     }
 
-    /** What was found since the last time, for whoever does not want to wait for the end of a long run. */
+    /** Prints the failures found since the last call, for long runs. */
     synchronized void printNewFailures(Progress progress) {
         failures.forEach((rule, failure) -> {
             if (told.add(rule)) {

@@ -145,7 +145,7 @@ final class Kit implements AutoCloseable {
                 : RuleResult.passed(rule, tried.tries());
     }
 
-    /** Last of all, because not every store is after it what it was. */
+    /** Faults come last, because a store may not fully recover from them. */
     private RuleResult judgeByFaults(Rule rule) throws Exception {
         FaultRules run = faultRules();
         FaultRules.Found found = run.found(rule);
@@ -176,7 +176,7 @@ final class Kit implements AutoCloseable {
                     .toList();
             if (!others.isEmpty()) {
                 runner.playAll();
-                // Before, in whatever order they are asked for: a store may take its time to be well again.
+                // All other rules first, whatever the order of the tests.
                 progress.phase("tests of one rule each", () -> {
                     for (Rule rule : others) {
                         judge(rule);

@@ -15,7 +15,7 @@ final class Parallel {
         void run() throws Exception;
     }
 
-    /** All of it has ended when this returns or throws what the first of them threw. */
+    /** Waits for all tasks, then throws the first failure, if any. */
     static void run(List<Task> all) throws Exception {
         List<FutureTask<Void>> tasks = new ArrayList<>();
         for (Task each : all) {

@@ -25,10 +25,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Plays one schedule on client processes, stopping and killing them and injecting store faults as its steps say. */
 final class ProcessPlayer {
-    /** How many attempts of its own the last acquire of a scenario has. */
+    /** Attempt numbers reserved for each final acquire. */
     private static final int LAST_ATTEMPTS = 1_000;
 
-    /** What a process did in a scenario, from this byte of its file on. */
+    /** A process's log for this schedule, starting at byte {@code from}. */
     private record Part(ProcessClient member, int client, long from) {}
 
     private final History history = new History();
@@ -113,7 +113,7 @@ final class ProcessPlayer {
         }
     }
 
-    /** A step goes on by itself when it takes longer than a tenth of the lease: waits and calls without answer. */
+    /** Sends a command, and waits at most a tenth of the lease for it to finish. */
     private void begin(int client, String what) throws IOException, InterruptedException {
         ProcessClient member = processes.member(client);
         CompletableFuture<String> answer = member.ask(what);
@@ -132,7 +132,7 @@ final class ProcessPlayer {
         }
     }
 
-    /** The client takes over what another detaches for it, the first that can. */
+    /** The first client that can detaches its lease, and the heir adopts it. */
     private void adopt(int heir, String name) throws IOException, InterruptedException {
         if (!guarantees.outlivesClient()) {
             return;
@@ -152,8 +152,8 @@ final class ProcessPlayer {
     }
 
     /**
-     * Before the end of the lease that ends first of those that are not renewed, because their clients are stopped or
-     * killed or the store does not answer; or after the latest end that the store declares for it.
+     * Sleeps until near the first expiry of an unrenewed lease. A negative offset counts from the end of the lease,
+     * and a positive one from the latest end that the store declares.
      */
     private void edge(int thousandths) throws IOException, InterruptedException {
         long now = System.nanoTime();
@@ -188,7 +188,7 @@ final class ProcessPlayer {
         try {
             member.signal("STOP");
         } finally {
-            // Also if this thread is interrupted: else it stays stopped, and is waited for.
+            // Even after an interrupt, or the process would stay stopped.
             Clock.MACHINE.at(from + nanos, () -> {
                 try {
                     synchronized (member) {
@@ -229,7 +229,7 @@ final class ProcessPlayer {
     }
 
     private void evict(String name) {
-        // The store may be away, and the kit then asks nothing else of it.
+        // The store may be down during a fault.
         if (store.canEvict() && faults.isDone()) {
             long from = System.nanoTime();
             store.evict(name);
@@ -237,7 +237,7 @@ final class ProcessPlayer {
         }
     }
 
-    /** Answers come so much later, where that befalls other processes as well. */
+    /** Delays the store's responses to all processes. */
     private void slow(long nanos) {
         Faults can = store.faults().orElse(null);
         if (can != null && faults.isDone()) {
@@ -332,7 +332,7 @@ final class ProcessPlayer {
                                 + (answer == null ? "" : "; the last answer: " + answer)));
             }
         }
-        // Two locks may have been with one client; what it holds in the end is nothing.
+        // Release the final leases.
         for (int i = 0; i < Scenario.CLIENTS; i++) {
             if (answer(processes.member(i).ask("finish"), limit) == null) {
                 kill(i);

@@ -42,7 +42,7 @@ record RuleResult(
         return new RuleResult(rule, Status.SKIPPED, 0, Duration.ZERO, reason, null);
     }
 
-    /** Where it is no scenario that shows it. */
+    /** A failure without a scenario. */
     static RuleResult failed(Rule rule, int tried, String seen) {
         return new RuleResult(
                 rule,

@@ -28,13 +28,13 @@ import org.jspecify.annotations.Nullable;
  * Checker}'s verdicts in {@link Findings}.
  */
 final class ScenarioRunner implements AutoCloseable {
-    /** Where the shortest lease is freed only after so many times what scenarios need, more goes on side by side. */
+    /** A store counts as slow to free claims at this multiple of the short lease. */
     private static final int LONG = 3;
 
     /** Generated schedules of client processes, if there is time for so many. */
     private static final int SCHEDULES = 12;
 
-    /** How often a script is played that is to be played again: what it shows need not come each time. */
+    /** How often a replay runs, because a failure may not recur every time. */
     private static final int REPLAYS = 3;
 
     private static final Set<Step.Kind> FAULTS = EnumSet.of(Step.Kind.SLOW, Step.Kind.LOSE, Step.Kind.HOLD_UP);
@@ -74,7 +74,7 @@ final class ScenarioRunner implements AutoCloseable {
             }
             return;
         }
-        // The fixed ones with a hand-over are there for its sake.
+        // Fixed scenarios with a hand-over test nothing else.
         List<Scenario> corpus = Scenario.corpus().stream()
                 .filter(s -> clients.guarantees().outlivesClient()
                         || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
@@ -121,7 +121,7 @@ final class ScenarioRunner implements AutoCloseable {
         closeProcesses();
     }
 
-    /** For so long as it was asked for, with new seeds all the time. */
+    /** Keeps generating with new seeds for the requested extra time. */
     private void playOn() throws Exception {
         long until = System.nanoTime() + settings.longer().toNanos();
         long next = settings.seed() + Math.max(settings.scenarios(), 1_000);
@@ -145,7 +145,7 @@ final class ScenarioRunner implements AutoCloseable {
         }
     }
 
-    /** Of the rules that are asked for, those that no scenario has come to the point of yet, though one does. */
+    /** The requested rules that apply but that no scenario has exercised yet. */
     private List<Rule> missing() {
         List<Rule> missing = new ArrayList<>();
         if (findings.silence() != null) {
@@ -171,10 +171,10 @@ final class ScenarioRunner implements AutoCloseable {
     }
 
     /**
-     * Plays them.
+     * Plays the scenarios.
      *
-     * @param enough when no more are begun
-     * @param beside what else goes on meanwhile, until those begin that are played alone
+     * @param enough stops new scenarios from starting
+     * @param beside tasks that run alongside the scenarios without faults
      */
     private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> beside) throws Exception {
         if (settings.clock().isVirtual()) {
@@ -183,7 +183,7 @@ final class ScenarioRunner implements AutoCloseable {
             }
             return;
         }
-        // Faults befall all clients of the store, or of a view of it: those scenarios are played apart, at the end.
+        // A fault affects all clients of a view, so those scenarios run separately, at the end.
         List<Scenario> together = new ArrayList<>();
         List<Scenario> faulty = new ArrayList<>();
         for (Scenario each : all) {
@@ -234,7 +234,7 @@ final class ScenarioRunner implements AutoCloseable {
                 : Parallel.result(done);
     }
 
-    /** So late are claims freed that hardly anything is done but to wait for that: more can go on side by side. */
+    /** Whether scenarios mostly wait for expiry, which leaves room to run the directed tests alongside. */
     boolean waitsMostly() {
         Duration freed = clients.guarantees().freedWithin(settings.delays().shortLease(clients.guarantees(), 1));
         return settings.alone()
@@ -275,7 +275,7 @@ final class ScenarioRunner implements AutoCloseable {
                 : Long.MAX_VALUE;
         List<Scenario> generated = players.generated(settings.seed(), count == null ? SCHEDULES : count);
         List<Scenario> first = new ArrayList<>(players.fixed(settings.seed()));
-        // Some of those that nobody has thought of, however slow it all is.
+        // Some generated schedules run even on the slowest machine.
         int some = Math.min(SCHEDULES / 4, generated.size());
         first.addAll(generated.subList(0, some));
         playProcesses(first, Long.MAX_VALUE);

@@ -43,7 +43,7 @@ final class Signals {
         try (Stream<Path> threads = Files.list(Path.of("/proc", String.valueOf(pid), "task"))) {
             for (Path thread : threads.toList()) {
                 String stat = Files.readString(thread.resolve("stat"), StandardCharsets.ISO_8859_1);
-                // The state stands behind the name, in which anything may stand.
+                // The state follows the process name, which may contain any character.
                 if ("TtZXx".indexOf(stat.charAt(stat.lastIndexOf(')') + 2)) < 0) {
                     return true;
                 }

@@ -65,7 +65,7 @@ final class Acquisition {
                         return attempt;
                     }
                 }
-                // It was removed, or has ended with its session: once more, and not for ever.
+                // The node was deleted or its session ended: start over, a limited number of times.
                 place = false;
                 entry.leave();
                 if (++lost > 20 || (limit.isOver() && end.isOver())) {

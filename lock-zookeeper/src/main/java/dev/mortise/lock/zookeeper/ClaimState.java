@@ -20,19 +20,19 @@ final class ClaimState {
     private final String container;
     private final String prefix;
 
-    /** Where it lives, if anywhere; never another one once a node may have been made. */
+    /** The node's session. It never changes while a node may exist. */
     private @Nullable Session session;
 
-    /** Its node; null if none was made, or nobody told. */
+    /** The node's path; null if none was created or the response was lost. */
     private @Nullable String path;
 
     private long token;
     private boolean granted;
 
-    /** What the number of the next claim will say, once this one is removed; null if nothing. */
+    /** Lets the next claim infer that it is alone, once this node is deleted; null if it cannot. */
     private Numbers.@Nullable Last last;
 
-    /** An acquire is on its way. */
+    /** Whether an acquire is in progress. */
     private boolean busy = true;
 
     /** Waits for its turn, with a node that keeps its place. */
@@ -45,21 +45,16 @@ final class ClaimState {
     private @Nullable Passed passed;
 
     /**
-     * What it waits for.
+     * The node that this claim waits for.
      *
-     * @param node the name of the node before it
-     * @param come completed when that may be gone
+     * @param come completed when the node may be gone
      */
     private record Turn(String node, CompletableFuture<Void> come) {}
 
-    /**
-     * A node removed, and the queue as it was read behind that.
-     *
-     * @param node its name
-     */
+    /** The delete of a node, and the listing of the queue that was sent after it. */
     record Passed(String node, CompletableFuture<Reply> delete, CompletableFuture<Reply> list) {}
 
-    /** The owner has released it, or its own end has come: it is being removed. */
+    /** Whether the claim is released or expired, and so must be deleted. */
     private boolean over;
 
     private boolean removing;
@@ -67,10 +62,10 @@ final class ClaimState {
     /** It was there, and this client has removed it. */
     private boolean removed;
 
-    /** A try to remove it had no answer. */
+    /** Whether a delete got no response. */
     private boolean unanswered;
 
-    /** When it ends by itself, unless it is renewed; 0 as long as an acquire is on its way. */
+    /** When the keeper deletes the node unless it is renewed. Valid if {@link #hasEnd}. */
     private long end;
 
     private boolean hasEnd;
@@ -282,7 +277,7 @@ final class ClaimState {
         hasEnd = true;
     }
 
-    /** When this client removes a claim that was not renewed: a little after its holder has stopped to count on it. */
+    /** When an unrenewed claim is deleted: shortly after its holder's deadline. */
     private static long ownEnd(long since, long length) {
         return since + length + length / 64 + 1_000_000;
     }

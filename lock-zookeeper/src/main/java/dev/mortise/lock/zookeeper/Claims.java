@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 final class Claims {
     private final Map<String, ClaimState> entries = new ConcurrentHashMap<>();
 
-    /** By container: who asks for the lock, to whom this client's own holder can pass it. The last one, if there are several. */
+    /** The latest local acquire for each container. */
     private final Map<String, ClaimState> asking = new ConcurrentHashMap<>();
 
     private final Settings settings;
@@ -50,7 +50,7 @@ final class Claims {
         return state;
     }
 
-    /** An acquire is over. What is left of it without a grant ends a lease later at the latest. */
+    /** A node that a failed acquire leaves behind is deleted within one lease. */
     void endAcquire(ClaimState state, long lease, boolean fine) {
         asking.remove(state.container(), state);
         synchronized (state) {
@@ -61,7 +61,7 @@ final class Claims {
         }
     }
 
-    /** The claim is gone, or never came. */
+    /** Forgets a claim that has no node. */
     void drop(ClaimState state) {
         synchronized (state) {
             entries.remove(state.claim().owner(), state);

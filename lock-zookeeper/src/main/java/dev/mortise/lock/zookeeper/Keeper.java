@@ -32,7 +32,7 @@ final class Keeper {
         Object unused = keeper.scheduleWithFixedDelay(this::tend, each, each, TimeUnit.NANOSECONDS);
     }
 
-    /** Removes claims whose end has come, keeps sessions alive that others wait on, and ends those that nobody uses. */
+    /** Deletes expired claims, keeps waiters' sessions proved, and closes unused sessions. */
     private void tend() {
         try {
             long now = settings.context().nanoTime();

@@ -23,7 +23,7 @@ final class Probe {
         int asked = (int) shortestLease.toMillis();
         try {
             while (true) {
-                // The library gives a connection no more time than that, and rests for up to a second before the next.
+                // ZooKeeper's client limits a connection attempt to the session timeout, then sleeps up to a second.
                 boolean last = limit.left() <= TimeUnit.MILLISECONDS.toNanos(2L * asked);
                 Session first =
                         new Session(connector, 0, asked, connector.addresses().size(), 1, context::nanoTime);
@@ -42,7 +42,7 @@ final class Probe {
                 } catch (TimeoutException e) {
                     if (!last) {
                         if (limit.left() < callTimeoutShare(context) * 2) {
-                            asked = Math.min(asked * 4, 60_000); // Slow, and not so short then.
+                            asked = Math.min(asked * 4, 60_000); // Connecting is slow: ask for a longer session.
                         }
                         continue;
                     }

@@ -19,10 +19,10 @@ import org.jspecify.annotations.Nullable;
 final class QueueEntry {
     private List<String> queue = List.of();
 
-    /** The own node as the next claim will know it, if it is alone in the queue; null if nobody told how it was made. */
+    /** What the next claim may infer from this node if it is alone in the queue; null if unknown. */
     private Numbers.@Nullable Last asLast;
 
-    /** Before the send of what showed the own node alive. A grant counts from there, and not for longer than is proven. */
+    /** The send time of the request that last showed the node alive. A grant counts from no later than this. */
     private long sent;
 
     private final Settings settings;
@@ -52,7 +52,7 @@ final class QueueEntry {
     boolean takePlace(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(lease, until);
         Numbers.Last last = numbers.take(state.container());
-        // If the last one's number told that it was alone, this one's may do so, too.
+        // If the last claim's sequence number showed that it was alone, try without a listing.
         boolean alone = last != null && last.followed() && last.connection() == session.connection();
         CompletableFuture<Reply> create = null;
         CompletableFuture<Reply> list = null;
@@ -88,10 +88,10 @@ final class QueueEntry {
         }
         if (made.is(Code.SESSIONEXPIRED)) {
             sessions.requireOpen();
-            return false; // With its session it ended too, or never will be.
+            return false; // The node ended with its session, or was never created.
         }
         if (made.isToBeSentAgain()) {
-            // It may be there or not. It is never made again unless it is certain that it is not.
+            // The node may exist, so look for it instead of creating a second one.
             if (!find(session)) {
                 throw Failures.silence("the connection broke before the answer came");
             }
@@ -131,7 +131,7 @@ final class QueueEntry {
         return updateQueue(children);
     }
 
-    /** Asked again: whether the node of before is still there. */
+    /** For a repeated acquire: whether the earlier node still exists. */
     boolean placeKept() throws StoreFailure, InterruptedException {
         Session session = state.session();
         if (session == null || session.isDead()) {
@@ -143,13 +143,13 @@ final class QueueEntry {
         return confirm(session, limit);
     }
 
-    /** Nothing of this claim is on its session any more. */
+    /** Forgets the node, which no longer exists. */
     void leave() {
         state.reset();
         asLast = null;
     }
 
-    /** By its name: the node of which nobody told. */
+    /** Finds the node by its owner after a lost response. */
     private boolean find(Session session) throws StoreFailure, InterruptedException {
         String mine = StoredLayout.last(state.prefix());
         while (true) {
@@ -174,7 +174,7 @@ final class QueueEntry {
         }
     }
 
-    /** A write to the own node, and the queue behind it. False if the node is there no more. */
+    /** Writes to the node and then lists the queue. Returns false if the node is gone. */
     boolean confirm(Session session, Deadline until) throws StoreFailure, InterruptedException {
         String path = state.path();
         if (path == null) {
@@ -205,8 +205,8 @@ final class QueueEntry {
     }
 
     /**
-     * The queue, as new as what told that somebody has left it. Who has left does not come back, and nobody comes before the
-     * own node: an old answer says less, and nothing wrong. False if the node is there no more.
+     * Lists the queue without a write. A stale listing is safe, because nodes ahead can only disappear. Returns false
+     * if the container or the session is gone.
      */
     boolean look(Session session, Deadline until) throws StoreFailure, InterruptedException {
         long asked = settings.context().nanoTime();
@@ -215,14 +215,14 @@ final class QueueEntry {
         return updateQueue(children);
     }
 
-    /** Whether the session is certain to live for most of a lease from now: then the own node is there as long. */
+    /** Whether the session, and so the node, is certain to last for most of a lease. */
     boolean isProven(Session session) {
         return session.proof().end() - settings.context().nanoTime() > session.grantedLease() / 4 * 3;
     }
 
     /**
-     * Whether the one before was this client's own, has been removed over the same session, and the queue was read behind
-     * that: then the removal is the write that the own node, which is in the queue that was read, is as alive as.
+     * Uses the listing from a local delete of the preceding node. That delete ran on the same session, so it also
+     * proves the session alive. Returns false if there is no such listing.
      */
     boolean isPassed(Session session, String before) throws InterruptedException {
         ClaimState.Passed passed = state.takePassed(before);
@@ -240,7 +240,7 @@ final class QueueEntry {
             queue = list.children();
             return true;
         } catch (TimeoutException e) {
-            return false; // Whoever removes it gives the connection up; this one looks for itself.
+            return false; // The releasing thread resets the connection.
         }
     }
 
@@ -248,7 +248,7 @@ final class QueueEntry {
     void knownFirst(String own) {
         sent = settings.context().nanoTime();
         queue = List.of(own);
-        asLast = null; // Who is behind it is not known.
+        asLast = null; // The nodes behind this one are unknown.
     }
 
     Grant granted(Session session) throws StoreFailure {

@@ -82,7 +82,7 @@ final class QueueWait {
             if (end.isOver()) {
                 return refused();
             }
-            // Of an own claim's removal this one hears by itself, with the queue.
+            // A local release reports the queue directly.
             boolean all = ahead.size() <= Ahead.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
             Ahead watched = new Ahead(
                     path,
@@ -108,7 +108,7 @@ final class QueueWait {
         }
     }
 
-    /** Leaves the queue; only then it is a refusal. */
+    /** A refusal may be returned only after the node is deleted. */
     private Attempt refused() throws StoreFailure, InterruptedException {
         if (!release.removed(state, end.plus(settings.callTimeout()), true)) {
             throw Failures.silence("its place in the queue could not be given up");
@@ -116,7 +116,7 @@ final class QueueWait {
         return Attempt.held(PAUSE);
     }
 
-    /** True when those before are gone, or may be; false when time is over, or the session. */
+    /** Returns true when the nodes ahead may be gone, and false at the end of the patience or of the session. */
     private boolean awaitTurn(Session session, Ahead ahead, String before) throws StoreFailure, InterruptedException {
         boolean watched = false;
         try {
@@ -145,7 +145,7 @@ final class QueueWait {
                     throw Failures.silence("no answer for longer than its session lives");
                 }
                 try {
-                    // Now and then it looks whether there still is a session to wait on.
+                    // Wake up regularly to check the session.
                     ahead.come.get(
                             Math.min(left, Math.max(50_000_000, session.grantedLease() / 4)), TimeUnit.NANOSECONDS);
                     return true;
@@ -163,7 +163,7 @@ final class QueueWait {
         }
     }
 
-    /** All in one go. False if the connection broke, or the session has ended. */
+    /** Sets all watches in one round trip. Returns false if the connection broke or the session ended. */
     private boolean watch(Session session, Ahead ahead) throws StoreFailure, InterruptedException {
         Map<String, CompletableFuture<Reply>> asked = new LinkedHashMap<>();
         for (String path : ahead.watched()) {
@@ -196,8 +196,8 @@ final class QueueWait {
     }
 
     /**
-     * Of 2^31 claims: the container must go, which it can when it is empty. Nobody is granted anything by such a number, so
-     * it will be.
+     * Near 2^31 the sequence overflows, so the container must be recreated. It empties, because no claim with such a
+     * number is granted.
      */
     private @Nullable Attempt numbersAreUsedUp(Session session) throws StoreFailure, InterruptedException {
         if (!release.removed(state, Deadline.after(settings.callTimeout()), false)) {

@@ -29,10 +29,10 @@ final class Release {
     }
 
     /**
-     * What came of a removal.
+     * The result of a delete.
      *
-     * @param known whether nothing is left for certain
-     * @param deleted whether there was something
+     * @param known whether the claim certainly has no node left
+     * @param deleted whether this attempt deleted one
      */
     private record Removal(boolean known, boolean deleted, int code) {}
 
@@ -61,7 +61,7 @@ final class Release {
                             if (!state.isBusy()) {
                                 claims.drop(state);
                             }
-                            // By this call, or by the keeper, who comes to help as soon as the claim is over.
+                            // The keeper may have deleted the node first.
                             return live && state.wasRemoved();
                         }
                     }
@@ -82,11 +82,11 @@ final class Release {
                 Thread.currentThread().interrupt();
             }
         }
-        // It is removed by the keeper, too, until that is acknowledged.
+        // The keeper retries until the delete is acknowledged.
         throw settings.failed("release", claim.name(), trouble);
     }
 
-    /** For a thread that was interrupted: at most the call timeout. */
+    /** Deletes the node of an interrupted acquire, within the call timeout. */
     void withdraw(ClaimState state) {
         boolean interrupted = Thread.interrupted();
         Deadline limit = Deadline.after(settings.callTimeout());
@@ -158,9 +158,9 @@ final class Release {
     }
 
     /**
-     * Asks the server to remove all of a claim, behind whatever was sent for it.
+     * Deletes the claim's nodes, ordered after all earlier requests for it.
      *
-     * @param waits whether the calling thread may wait for the answer already here; else it does not
+     * @param waits whether the calling thread may block for the response
      */
     private CompletableFuture<Removal> remove(ClaimState state, boolean waits) {
         Session session;
@@ -193,7 +193,7 @@ final class Release {
         });
     }
 
-    /** And reads the queue behind it for whoever asks for the lock on the same session, who then need not do so himself. */
+    /** Deletes the node, and informs the local waiter {@code next}, if any. */
     private static CompletableFuture<Reply> delete(
             ClaimState state, Session session, String path, @Nullable ClaimState next, boolean waits) {
         if (next != null && next != state) {
@@ -202,7 +202,7 @@ final class Release {
         return waits ? deleteHere(session, path) : session.delete(path);
     }
 
-    /** For one that is interrupted it is as if the connection had been lost. */
+    /** A blocking delete. An interrupt counts as a lost connection. */
     private static CompletableFuture<Reply> deleteHere(Session session, String path) {
         try {
             return CompletableFuture.completedFuture(session.deleteHere(path));

@@ -94,7 +94,9 @@ final class RenewalBatch {
             this.session = session;
         }
 
-        /** A write for the first, which proves the session; reads behind it for the others, as new as it. */
+        /**
+         * Writes to the first node, which proves the session. The reads of the others follow it, so they are as fresh.
+         */
         void send() {
             asked = settings.context().nanoTime();
             replies.clear();
@@ -104,7 +106,7 @@ final class RenewalBatch {
             }
         }
 
-        /** Answers what is known by then. */
+        /** Collects the results that arrive before the deadline. */
         void await(Deadline limit, List<Grant> live, List<Grant> ended) throws InterruptedException {
             while (!grants.isEmpty()) {
                 if (session.isExpired()) {
@@ -124,7 +126,7 @@ final class RenewalBatch {
                     return;
                 }
                 if (first.isFine() || first.is(Code.NONODE)) {
-                    // Not a sign of life of the session: the next one is asked for it.
+                    // The first node is gone, so the next one gets the write.
                     claims.drop(states.remove(0));
                     ended.add(grants.remove(0));
                 } else if (first.isToBeSentAgain() && limit.left() > 0) {

@@ -25,10 +25,10 @@ final class Sessions {
 
     private final ReentrantLock lock = new ReentrantLock();
 
-    /** By lease: the one that new claims live on. Guarded by {@link #lock}. */
+    /** The session for new claims, by lease. Guarded by {@link #lock}. */
     private final Map<Long, Session> current = new HashMap<>();
 
-    /** Those that only old claims live on. Guarded by {@link #lock}. */
+    /** Replaced sessions that still have claims. Guarded by {@link #lock}. */
     private final List<Session> old = new ArrayList<>();
 
     private final AtomicBoolean toldOfLease = new AtomicBoolean();
@@ -41,7 +41,7 @@ final class Sessions {
         this.connector = connector;
     }
 
-    /** A session on which a new claim has most of its lease before it. Counts one user of it more. */
+    /** Returns a session that is proved for most of a lease. The caller must call {@link Session#removeUser}. */
     Session sessionFor(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         while (true) {
             Session session;
@@ -112,7 +112,7 @@ final class Sessions {
         }
         long now = settings.context().nanoTime();
         if (!session.proof().isOpened()) {
-            // Not earlier than somebody has waited for it in vain: it may be about to be there.
+            // Give a connecting session time to open.
             return now - session.made() > Math.max(session.lease(), 2 * settings.callTimeout());
         }
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
@@ -191,7 +191,7 @@ final class Sessions {
         done.forEach(session -> closeElsewhere(session, settings.callTimeout()));
     }
 
-    /** It waits for the server. */
+    /** Closes on a new thread, because closing waits for the server. */
     static Thread closeElsewhere(Session session, long nanos) {
         Thread thread = Threads.start("mortise-zookeeper-close", () -> session.close(nanos));
         return thread;

@@ -25,12 +25,12 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
 
 /**
- * Locks in ZooKeeper. A claim is an ephemeral sequential node in the lock's container, with the owner in its name; the first has
- * the lock, each of the others watches the one before it, and its {@code czxid} is the token.
+ * Locks in ZooKeeper. A claim is an ephemeral sequential node in the lock's container, named after its owner. The
+ * first node holds the lock, and its {@code czxid} is the token.
  *
- * <p>The queue of such nodes is the recipe of ZooKeeper's own documentation. What differs: node and queue are asked for in one
- * go; nothing but answered writes counts as a sign of life ({@link Proof}); each claim has an end of its own, whatever its session
- * does; and a node whose making was not answered is found again by its owner's name, or removed by it.
+ * <p>This is the lock recipe from ZooKeeper's documentation, with four differences. The create and the listing are
+ * pipelined. Only answered writes prove a session alive ({@link Proof}). Each claim expires independently of its
+ * session. A node whose create got no response is found or deleted by its owner's name.
  */
 final class ZooKeeperBackend implements LockBackend, ServerVersions {
 
