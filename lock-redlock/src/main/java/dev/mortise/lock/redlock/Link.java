@@ -191,6 +191,17 @@ final class Link implements Wire {
             failed(CLOSED); // The timer has stopped.
             return;
         }
+
+        if (tls != null) {
+            String why = tls.clientRejected(name, null).describe();
+            // The client copies the configuration, so the hook belongs to this attempt alone.
+            config.setNettyHook(new TlsRejection(() -> {
+                if (over.compareAndSet(false, true)) {
+                    limit.cancel();
+                    failed(why);
+                }
+            }));
+        }
         // A client of its own for each connection: one remembers the address that a name once had.
         CompletableFuture<Session> unused = RedisClient.create(config)
                 .connectAsync()
@@ -232,13 +243,7 @@ final class Link implements Wire {
     }
 
     private String whyNotConnected(Throwable failure) {
-        if (tls == null) {
-            return reason(failure);
-        }
-        StoreFailure diagnosis = tls.diagnose(name, failure);
-        if (diagnosis == null && !connected && Failures.cause(failure) instanceof Silence) {
-            diagnosis = tls.clientRejected(name, null);
-        }
+        StoreFailure diagnosis = tls == null ? null : tls.diagnose(name, failure);
         return diagnosis == null ? reason(failure) : diagnosis.describe();
     }
 

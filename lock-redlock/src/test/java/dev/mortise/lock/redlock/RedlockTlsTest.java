@@ -135,4 +135,9 @@ class RedlockTlsTest {
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContainingAll("trust", "redlocks://");
     }
+
+    @Test
+    void aWrongPasswordIsNotBlamedOnTls() {
+        assertRefused(start("server", PASSWORD).replace(PASSWORD, "wrong"), options("ca", "client"), "WRONGPASS");
+    }
 }
