@@ -193,7 +193,6 @@ final class HoldTable {
 
     private void lose(Hold hold, Loss.Reason reason) {
         Loss loss = new Loss(hold.claim().name(), hold.token(), reason, context.store());
-
         end(hold, Hold.State.LOST);
         long now = context.now();
         context.events().tell(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);

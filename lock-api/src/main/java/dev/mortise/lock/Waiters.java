@@ -25,6 +25,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Waiters {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
     private final Map<String, LinkedHashSet<Waiter>> lines = new HashMap<>();
     private final Set<Waiter> outsideLines = new HashSet<>();
     private long numbers;
@@ -144,7 +145,6 @@ final class Waiters {
     }
 
     private void ask(Waiter waiter) {
-
         Duration left = waiter.left(context.now());
         Claim claim = begin(waiter, left);
         context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
@@ -181,7 +181,6 @@ final class Waiters {
 
     /** The store is asked for this one by whoever releases; {@link #passed} is to be told of the answer. */
     Claim isAsked(Waiter waiter) {
-
         return begin(waiter, Duration.ZERO);
     }
 

@@ -52,7 +52,6 @@ public final class EtcdProvider implements BackendProvider {
         if (uri.user().isEmpty() && uri.password().isPresent()) {
             throw new IllegalArgumentException("password is given without a user");
         }
-
         boolean secure = uri.scheme().equals(SECURE);
         TlsOptions tls = TlsOptions.read(uri, secure, "etcds://");
         List<Connections.Address> addresses = uri.hosts().stream()

@@ -91,7 +91,6 @@ final class AdvisoryAcquisition {
      * is written only after the wait, and the waiting session is closed.
      */
     Attempt run() throws InterruptedException {
-
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }

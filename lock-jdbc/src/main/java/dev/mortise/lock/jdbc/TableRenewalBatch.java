@@ -40,7 +40,6 @@ final class TableRenewalBatch {
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         List<String> keys = new ArrayList<>(asked.keySet());
-
         for (int from = 0; from < keys.size(); from += dialect.largestBatch()) {
             List<String> batch = keys.subList(from, Math.min(keys.size(), from + dialect.largestBatch()));
             try {

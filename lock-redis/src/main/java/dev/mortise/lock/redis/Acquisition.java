@@ -151,7 +151,6 @@ final class Acquisition {
                     end.plus(callTimeout).part(callTimeout),
                     (link, wait) -> {
                         long since = settings.context().nanoTime();
-
                         Object answer = link.run(
                                 wait,
                                 Script.ACQUIRE,

@@ -78,12 +78,10 @@ public final class RedisProvider implements BackendProvider {
         int replicas = uri.get(REPLICAS);
         List<HostAndPort> hosts = hosts(uri, sentinel ? 26379 : 6379, sentinel || cluster);
         boolean secure = uri.scheme().equals(SECURE) || uri.get(TLS);
-
         TlsOptions tls = TlsOptions.read(uri, secure, "rediss://, or tls=true");
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException("user is given without a password");
         }
-
         Dialer dialer = new Dialer(
                 uri.user().orElse(null),
                 uri.password().orElse(null),

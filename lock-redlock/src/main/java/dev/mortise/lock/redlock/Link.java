@@ -191,7 +191,6 @@ final class Link implements Wire {
             failed(CLOSED); // The timer has stopped.
             return;
         }
-
         if (tls != null) {
             String why = tls.clientRejected(name, null).describe();
             // The client copies the configuration, so the hook belongs to this attempt alone.

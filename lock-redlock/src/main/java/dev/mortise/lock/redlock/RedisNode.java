@@ -63,7 +63,6 @@ final class RedisNode implements Node {
 
     @Override
     public CompletableFuture<Vote> propose(Proposal p) {
-
         proposing.put(p.owner(), true);
         CompletableFuture<Vote> vote = call(
                 Script.PROPOSE,

@@ -220,7 +220,6 @@ final class ProcessPlayer {
             long from = System.nanoTime();
             member.end();
             long until = System.nanoTime();
-
             killed.put(member, new Span(from, until));
             history.add(Event.of(client, -1, "", Op.KILL, Outcome.DONE, from, until));
         }

@@ -61,7 +61,6 @@ final class Processes implements AutoCloseable {
     Processes(Store store, String prefix, Duration lease, Duration longest, Class<?> program) throws IOException {
         this.names = prefix;
         this.store = store;
-
         this.lease = lease;
         this.longest = longest;
         this.program = program;

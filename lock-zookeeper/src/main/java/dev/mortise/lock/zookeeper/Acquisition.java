@@ -30,10 +30,8 @@ final class Acquisition {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-
         ClaimState state = claims.beginAcquire(claim);
         boolean fine = false;
-
         try {
             Attempt attempt = run(state, lease, Deadline.after(patience));
             fine = true;

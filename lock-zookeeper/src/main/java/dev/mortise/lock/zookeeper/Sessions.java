@@ -193,8 +193,7 @@ final class Sessions {
 
     /** Closes on a new thread, because closing waits for the server. */
     static Thread closeElsewhere(Session session, long nanos) {
-        Thread thread = Threads.start("mortise-zookeeper-close", () -> session.close(nanos));
-        return thread;
+        return Threads.start("mortise-zookeeper-close", () -> session.close(nanos));
     }
 
     void close() {
@@ -212,7 +211,6 @@ final class Sessions {
         } finally {
             lock.unlock();
         }
-
         List<Thread> threads = new ArrayList<>();
         for (Session session : all) {
             threads.add(closeElsewhere(session, settings.callTimeout()));
