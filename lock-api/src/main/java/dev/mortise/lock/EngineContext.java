@@ -182,7 +182,7 @@ final class EngineContext {
     }
 
     LockStoreException invalidResponse(String call, String name, String wrong) {
-        return new LockStoreException(
+        return LockStoreException.permanentFailure(
                 store,
                 call + " of '" + Claim.printable(name) + "': " + wrong,
                 "this is a fault of the backend; report it",

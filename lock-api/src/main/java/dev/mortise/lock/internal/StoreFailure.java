@@ -14,9 +14,13 @@ public class StoreFailure extends Exception {
     public enum Kind {
         /** A timeout or a broken connection. Another server, or a later attempt, may succeed. */
         UNAVAILABLE,
-        /** The TLS handshake with one server failed. Nothing was sent. */
-        TLS,
-        /** An error response, or a refusal by the client itself. */
+        /** A TLS handshake broke off without a stated reason, as it does during a restart. Nothing was sent. */
+        HANDSHAKE,
+        /** One side rejected the other's certificate. Nothing was sent. */
+        CERTIFICATE,
+        /** A state that passes by itself, such as a server that is starting, failing over or overloaded. */
+        TEMPORARY,
+        /** A permanent error response, or a refusal by the client itself. */
         OTHER
     }
 
@@ -29,7 +33,7 @@ public class StoreFailure extends Exception {
         this(Kind.OTHER, what, advice, mayHaveTakenEffect, cause);
     }
 
-    StoreFailure(Kind kind, String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+    public StoreFailure(Kind kind, String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
         super(what, cause);
         this.kind = kind;
         this.advice = advice;
@@ -39,6 +43,11 @@ public class StoreFailure extends Exception {
     public static StoreFailure unavailable(
             String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
         return new StoreFailure(Kind.UNAVAILABLE, what, advice, mayHaveTakenEffect, cause);
+    }
+
+    public static StoreFailure temporary(
+            String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        return new StoreFailure(Kind.TEMPORARY, what, advice, mayHaveTakenEffect, cause);
     }
 
     public static StoreFailure closed() {
@@ -58,6 +67,16 @@ public class StoreFailure extends Exception {
         return kind == Kind.UNAVAILABLE;
     }
 
+    /** Whether a waiting acquire should retry. */
+    public boolean isTransient() {
+        return kind != Kind.OTHER && kind != Kind.CERTIFICATE;
+    }
+
+    /** Whether only the connection to one server failed, so that another server is worth trying. */
+    public boolean isConnectionFailure() {
+        return kind == Kind.UNAVAILABLE || kind == Kind.HANDSHAKE || kind == Kind.CERTIFICATE;
+    }
+
     public String advice() {
         return advice;
     }
@@ -74,6 +93,11 @@ public class StoreFailure extends Exception {
                 : this;
     }
 
+    /** The same failure, of an operation that leaves nothing to undo. */
+    public StoreFailure withoutEffect() {
+        return new StoreFailure(kind, String.valueOf(getMessage()), advice, false, this);
+    }
+
     /** The cause and the remedy in one line. */
     public String describe() {
         return getMessage() + "; " + advice;
@@ -81,11 +105,10 @@ public class StoreFailure extends Exception {
 
     /** The exception for the caller of {@code operation}. Its cause is the client library's error, if there is one. */
     public LockStoreException toException(String store, String operation) {
-        return new LockStoreException(
-                store,
-                operation + ": " + getMessage(),
-                advice,
-                mayHaveTakenEffect,
-                getCause() == null ? this : getCause());
+        String tried = operation + ": " + getMessage();
+        Throwable cause = getCause() == null ? this : getCause();
+        return isTransient()
+                ? LockStoreException.transientFailure(store, tried, advice, mayHaveTakenEffect, cause)
+                : LockStoreException.permanentFailure(store, tried, advice, mayHaveTakenEffect, cause);
     }
 }

@@ -2,6 +2,7 @@ package dev.mortise.lock.internal;
 
 import java.net.SocketException;
 import java.net.SocketTimeoutException;
+import java.security.GeneralSecurityException;
 import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
@@ -101,6 +102,10 @@ public record TlsFailures(boolean hasIdentity, String howToDisable) {
     }
 
     private static StoreFailure failure(String what, String advice, @Nullable Throwable cause) {
-        return new StoreFailure(StoreFailure.Kind.TLS, what, advice, false, cause);
+        boolean rejected = cause != null
+                && (find(cause, GeneralSecurityException.class) != null
+                        || rootMessage(cause).contains("fatal alert"));
+        return new StoreFailure(
+                rejected ? StoreFailure.Kind.CERTIFICATE : StoreFailure.Kind.HANDSHAKE, what, advice, false, cause);
     }
 }

@@ -200,7 +200,7 @@ final class Connections {
                     continue;
                 }
                 if (!e.isUnavailable()) {
-                    if (servers.size() == 1 || e.kind() != StoreFailure.Kind.TLS || limit.left() < share) {
+                    if (servers.size() == 1 || !e.isConnectionFailure() || limit.left() < share) {
                         throw e;
                     }
                 }

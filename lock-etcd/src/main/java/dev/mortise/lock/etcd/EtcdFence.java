@@ -95,8 +95,7 @@ public final class EtcdFence {
             long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
             return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(token)));
         } catch (StoreFailure e) {
-            throw new LockStoreException(
-                    ClientWire.SHOWN, "look for the holder of " + keys + ": " + e.getMessage(), e.advice(), false, e);
+            throw e.withoutEffect().toException(ClientWire.SHOWN, "look for the holder of " + keys);
         }
     }
 

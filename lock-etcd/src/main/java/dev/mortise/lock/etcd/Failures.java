@@ -25,7 +25,7 @@ final class Failures {
         private static final long serialVersionUID = 1;
 
         StaleToken(String what, Throwable cause) {
-            super(what, "see whether its servers agree on users and times", false, cause);
+            super(StoreFailure.Kind.TEMPORARY, what, "see whether its servers agree on users and times", false, cause);
         }
     }
 
@@ -63,8 +63,7 @@ final class Failures {
             return new StaleToken(server + " does not know this client any more: " + said, failure);
         }
         if (lower.contains("user name is empty")) {
-            return answered(
-                    server, said, "give user and password in the URI or as MORTISE_USER, MORTISE_PASSWORD", failure);
+            return answered(server, said, "set the options user and password, or password-file", failure);
         }
         if (lower.contains("authentication failed")) {
             return answered(server, said, "check user and password", failure);

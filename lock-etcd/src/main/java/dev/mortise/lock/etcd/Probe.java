@@ -87,7 +87,7 @@ final class Probe {
             } catch (ExecutionException e) {
                 Throwable cause = e.getCause();
                 StoreFailure trouble = connections.classify(cause == null ? e : cause, server, false);
-                if (!trouble.isUnavailable() && trouble.kind() != StoreFailure.Kind.TLS) {
+                if (!trouble.isConnectionFailure()) {
                     // A user without the right to read the status may still lock.
                     LOG.log(Level.WARNING, connections.shown() + ": version not checked: " + trouble.getMessage());
                     repaired = false;

@@ -49,7 +49,7 @@ final class Release {
             claims.forget(key, state, left, limit);
             Wire.Entry own = left.own();
             if (own == null && left.again()) {
-                throw new StoreFailure(
+                throw StoreFailure.temporary(
                         "an earlier request had no answer, and may have ended it", "ask again", true, null);
             }
             return own != null

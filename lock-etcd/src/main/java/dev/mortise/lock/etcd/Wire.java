@@ -224,7 +224,7 @@ interface Wire extends AutoCloseable {
         private static final long serialVersionUID = 1;
 
         LeaseGone(@Nullable Throwable cause) {
-            super("the lease has ended", "try again", false, cause);
+            super(Kind.TEMPORARY, "the lease has ended", "try again", false, cause);
         }
     }
 }

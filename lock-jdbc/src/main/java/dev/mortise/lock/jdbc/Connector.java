@@ -74,7 +74,7 @@ final class Connector {
                 } catch (InterruptedException e) {
                     interrupted = true;
                 } catch (TimeoutException e) {
-                    SQLException silence = new Refusal(
+                    SQLException silence = Refusal.temporary(
                             "the server did not answer within "
                                     + Duration.ofNanos(nanos).toMillis() + " ms",
                             "check that the server runs, and that no firewall is between",

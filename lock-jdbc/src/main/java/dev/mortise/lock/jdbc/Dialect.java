@@ -64,6 +64,11 @@ interface Dialect {
     /** Whether the session that failed so is of no use any more, and others of the same age perhaps neither. */
     boolean isBroken(SQLException e);
 
+    /** Whether the server has become read-only, as a former primary does in a switchover. */
+    default boolean isDemoted(SQLException e) {
+        return false;
+    }
+
     /**
      * How much time must be left for another try. With less, a statement that waits for somebody else's lock could be given
      * up here before the database gives it up, and then nobody knows what came of it.

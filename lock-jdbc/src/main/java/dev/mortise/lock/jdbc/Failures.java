@@ -3,6 +3,9 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.StoreFailure;
 import java.sql.SQLException;
+import java.sql.SQLRecoverableException;
+import java.sql.SQLTransientException;
+import java.util.NoSuchElementException;
 
 /** Turns a driver's errors into exceptions for callers. The error-code tables are in each {@link Dialect}. */
 final class Failures {
@@ -10,10 +13,24 @@ final class Failures {
 
     /** A failed statement or connection attempt. */
     static LockStoreException of(Dialect dialect, String tried, SQLException error, boolean effect) {
-        StoreFailure failure = dialect.isBusy(error) || dialect.isBroken(error)
+        StoreFailure failure = isTransient(dialect, error)
                 ? StoreFailure.unavailable(dialect.what(error), dialect.advice(error), effect, error)
                 : new StoreFailure(dialect.what(error), dialect.advice(error), effect, error);
         return failure.toException(dialect.store(), tried);
+    }
+
+    private static boolean isTransient(Dialect dialect, SQLException error) {
+        if (error instanceof Refusal refusal) {
+            return refusal.isTemporary();
+        }
+        // A pool's timeout has the state of its last connection error, or none if it is only exhausted.
+        boolean poolTimeout = error.getSQLState() == null
+                && (error instanceof SQLTransientException || error.getCause() instanceof NoSuchElementException);
+        return poolTimeout
+                || error instanceof SQLRecoverableException
+                || dialect.isBusy(error)
+                || dialect.isBroken(error)
+                || dialect.isDemoted(error);
     }
 
     /** A timeout inside the client, such as a wait for a free connection. */

@@ -118,7 +118,7 @@ public final class H2Provider implements BackendProvider {
                 case 28000 ->
                     new Refusal(
                             "the database does not accept this user with this password",
-                            "check the options user and password, or MORTISE_USER and MORTISE_PASSWORD",
+                            "check the options user and password, or password-file",
                             null);
                 case 90011, 90046, 90047, 90088, 90113, 90066 ->
                     new Refusal(

@@ -304,13 +304,13 @@ class MariaDbDialect extends ServerDialect {
                     null);
         }
         if (!off(is, "READ_ONLY") || on(is, "INNODB_READ_ONLY")) {
-            throw new Refusal(
+            throw Refusal.temporary(
                     "this server is read-only, as replicas are, and can neither lock nor tell who has",
                     "name the primary",
                     null);
         }
         if (on(is, "SLAVE_RUNNING") || !is.getOrDefault("SLAVES_RUNNING", "0").equals("0")) {
-            throw new Refusal(
+            throw Refusal.temporary(
                     "this server is a replica of another, and locks taken here exclude nobody there",
                     "name the primary",
                     null);
@@ -496,6 +496,11 @@ class MariaDbDialect extends ServerDialect {
     public boolean isBroken(SQLException e) {
         // Killed, or shut down.
         return (state(e).startsWith("08") && !isBusy(e)) || e.getErrorCode() == 1927 || e.getErrorCode() == 1053;
+    }
+
+    @Override
+    public boolean isDemoted(SQLException e) {
+        return e.getErrorCode() == 1290 || e.getErrorCode() == 1836;
     }
 
     @Override

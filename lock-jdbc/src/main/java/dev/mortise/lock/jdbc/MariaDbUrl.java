@@ -84,7 +84,7 @@ final class MariaDbUrl implements ServerDialect.Source {
             case 1045, 1698 ->
                 new Refusal(
                         "the server does not accept this user with this password",
-                        "check the options user and password, or MORTISE_USER and MORTISE_PASSWORD; and whether this user"
+                        "check the options user and password, or password-file; and whether this user"
                                 + " is to have TLS (sslMode=verify-full) or a certificate",
                         null);
             case 1130 ->

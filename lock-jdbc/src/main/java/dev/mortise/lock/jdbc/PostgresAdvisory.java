@@ -168,7 +168,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     }
 
     private static Refusal unproven(SQLException e) {
-        return new Refusal(
+        return Refusal.temporary(
                 "a proxy is between, and it could not be found out whether it keeps a session together, for which two"
                         + " connections at once are needed: "
                         + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),

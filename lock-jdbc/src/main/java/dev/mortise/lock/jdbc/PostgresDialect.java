@@ -185,7 +185,7 @@ class PostgresDialect extends ServerDialect {
                             null);
                 }
                 if (row.getBoolean(1)) {
-                    throw new Refusal(
+                    throw Refusal.temporary(
                             "this server is a replica, which can neither lock nor tell who has",
                             "name the primary; with several hosts in the URL add targetServerType=primary",
                             null);
@@ -331,6 +331,11 @@ class PostgresDialect extends ServerDialect {
     public boolean isBroken(SQLException e) {
         String state = state(e);
         return state.startsWith("08") || state.startsWith("57P");
+    }
+
+    @Override
+    public boolean isDemoted(SQLException e) {
+        return state(e).equals("25006");
     }
 
     @Override

@@ -75,7 +75,7 @@ final class PostgresUrl implements ServerDialect.Source {
             case "28P01" ->
                 new Refusal(
                         "the server does not accept this user with this password",
-                        "check the options user and password, or MORTISE_USER and MORTISE_PASSWORD",
+                        "check the options user and password, or password-file",
                         null);
             case "28000" ->
                 new Refusal(
@@ -102,7 +102,7 @@ final class PostgresUrl implements ServerDialect.Source {
                         null);
             }
             if (handshake && each.getCause() == null) {
-                return new Refusal(
+                return Refusal.temporary(
                         "TLS with the server failed (" + each.getMessage() + ")",
                         "check that the server trusts the certificate of this client (sslcert and sslkey in the URL), and"
                                 + " that both sides speak the same versions of TLS",
@@ -124,7 +124,7 @@ final class PostgresUrl implements ServerDialect.Source {
         if (state.equals("08004")) {
             return new Refusal(
                     "the server demands a password, or a way to prove who one is that the driver does not know",
-                    "give the options user and password, or MORTISE_USER and MORTISE_PASSWORD",
+                    "give the options user and password, or password-file",
                     null);
         }
         if (String.valueOf(e.getMessage()).contains("HostnameVerifier")) {

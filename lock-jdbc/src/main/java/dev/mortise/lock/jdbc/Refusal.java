@@ -8,10 +8,25 @@ final class Refusal extends SQLException {
     private static final long serialVersionUID = 1;
 
     private final String advice;
+    private final boolean temporary;
 
     Refusal(String what, String advice, @Nullable Throwable cause) {
+        this(what, advice, cause, false);
+    }
+
+    private Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
         super(what, cause);
         this.advice = advice;
+        this.temporary = temporary;
+    }
+
+    /** A state that a restart or a failover can cause, and that then passes. */
+    static Refusal temporary(String what, String advice, @Nullable Throwable cause) {
+        return new Refusal(what, advice, cause, true);
+    }
+
+    boolean isTemporary() {
+        return temporary;
     }
 
     String advice() {

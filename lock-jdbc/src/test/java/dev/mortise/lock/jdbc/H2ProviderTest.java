@@ -173,7 +173,7 @@ class H2ProviderTest {
         open(store.url, Map.of("user", "sa", "password", "right"));
         assertThatThrownBy(() -> open(store.url, Map.of("user", "mallory", "password", "s3cret")))
                 .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("MORTISE_PASSWORD")
+                .hasMessageContaining("password-file")
                 .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret").doesNotContain("mallory"));
         assertThatThrownBy(() -> open(store.url + ";NOSUCH=1;PASSWORD=s3cret", Map.of("user", "sa")))
                 .isInstanceOf(LockStoreException.class)

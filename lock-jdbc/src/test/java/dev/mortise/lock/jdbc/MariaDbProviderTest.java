@@ -165,7 +165,7 @@ class MariaDbProviderTest {
                             LockStoreException.class,
                             e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                     .hasMessageContaining("does not accept this user")
-                    .hasMessageContaining("MORTISE_PASSWORD")
+                    .hasMessageContaining("password-file")
                     .satisfies(e -> assertThat(all(e))
                             .doesNotContain("s3cret")
                             .doesNotContain("mallory")

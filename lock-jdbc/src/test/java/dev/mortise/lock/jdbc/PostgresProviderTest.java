@@ -133,7 +133,7 @@ class PostgresProviderTest {
                             LockStoreException.class,
                             e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                     .hasMessageContaining("user")
-                    .hasMessageContaining("MORTISE_PASSWORD")
+                    .hasMessageContaining("password-file")
                     .satisfies(e -> assertThat(all(e))
                             .doesNotContain("s3cret")
                             .doesNotContain("mallory")

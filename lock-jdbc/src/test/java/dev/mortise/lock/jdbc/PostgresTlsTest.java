@@ -172,7 +172,7 @@ class PostgresTlsTest {
         refusal(server, strategy, "localhost", trusting("ca") + showing("other-client"), strict)
                 .contains("certificate", "sslcert");
         refusal(server, strategy, "localhost", trusting("ca") + showing("client"), "user", "secretuser")
-                .contains("password", "MORTISE_PASSWORD");
+                .contains("password", "password-file");
         refusal(server, strategy, "localhost", trusting("ca"), "user", "secretuser", "password", "wr0ng")
                 .contains("password");
         refusal(

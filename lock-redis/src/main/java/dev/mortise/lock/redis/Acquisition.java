@@ -123,7 +123,7 @@ final class Acquisition {
     private void requireOpen(StoredLayout keys, Claim claim, boolean inLine) {
         if (hints.isClosed()) {
             boolean left = !inLine || release.tryRelease(claim);
-            throw new LockStoreException(
+            throw LockStoreException.permanentFailure(
                     settings.store(),
                     "acquire " + keys + ": this client of the store was closed",
                     "open another",

@@ -10,8 +10,9 @@ final class ConnectFailure extends JedisConnectionException {
 
     private final StoreFailure diagnosis;
 
+    /** A temporary failure. */
     ConnectFailure(String what, String advice, @Nullable Throwable cause) {
-        this(new StoreFailure(what, advice, false, cause));
+        this(StoreFailure.temporary(what, advice, false, cause));
     }
 
     ConnectFailure(StoreFailure diagnosis) {

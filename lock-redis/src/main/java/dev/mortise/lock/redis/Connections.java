@@ -202,7 +202,7 @@ final class Connections implements AutoCloseable {
             if (!server.lane(lane).tryAcquire() && !wait.await(server.lane(lane)::tryAcquire, () -> closed)) {
                 throw closed
                         ? StoreFailure.closed()
-                        : new StoreFailure(
+                        : StoreFailure.temporary(
                                 "all connections to " + server.at + " were busy",
                                 "look for a slow or hanging server",
                                 false,

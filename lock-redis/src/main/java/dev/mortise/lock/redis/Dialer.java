@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.internal.TlsOptions;
 import java.io.IOException;
@@ -140,10 +141,11 @@ final class Dialer implements Connections.Opener {
                 throw new ConnectFailure(message, "let it take more clients (maxclients), or close some", e);
             }
             if (message.startsWith("DENIED")) {
-                throw new ConnectFailure(
+                throw new ConnectFailure(new StoreFailure(
                         "the server is in protected mode and takes no clients of other machines",
                         "give its users passwords, then set protected-mode to no",
-                        e);
+                        false,
+                        e));
             }
             if (!message.startsWith("ERR") && !Failures.code(e).equals("NOPERM")) {
                 throw e;

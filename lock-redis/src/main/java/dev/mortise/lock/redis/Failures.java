@@ -2,6 +2,7 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.Locale;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -18,6 +19,19 @@ final class Failures {
     private static final Pattern REFUSED = Pattern.compile("(?:^|-)(READONLY|LOADING|CLUSTERDOWN|MASTERDOWN|TRYAGAIN"
             + "|NOREPLICAS|OOM|MISCONF|BUSY|NOAUTH|NOPERM|WRONGPASS|MOVED|ASK|CROSSSLOT|NOSCRIPT|WRONGTYPE)\\b");
 
+    /** READONLY is here because a failover demotes a master; the probe refuses a replica at connect. */
+    private static final Set<String> TEMPORARY = Set.of(
+            "READONLY",
+            "LOADING",
+            "CLUSTERDOWN",
+            "MASTERDOWN",
+            "TRYAGAIN",
+            "NOREPLICAS",
+            "BUSY",
+            "MOVED",
+            "ASK",
+            "NOSCRIPT");
+
     private Failures() {}
 
     /** Adds the first failure of a retried call to its final timeout, which alone would hide the cause. */
@@ -27,7 +41,8 @@ final class Failures {
                 || String.valueOf(last.getMessage()).contains(String.valueOf(first.getMessage()))) {
             return last;
         }
-        return StoreFailure.unavailable(
+        return new StoreFailure(
+                first.isTransient() ? last.kind() : first.kind(),
                 last.getMessage() + "; before that: " + first.getMessage(),
                 first.advice(),
                 last.mayHaveTakenEffect(),
@@ -59,7 +74,7 @@ final class Failures {
             case "OOM" -> "give it more memory (maxmemory)";
             case "MISCONF" -> "see in its log why it cannot write to its disk";
             case "BUSY" -> "find the script that keeps it busy (SCRIPT KILL ends it)";
-            case "NOAUTH", "WRONGPASS" -> "give user and password in the URI or as MORTISE_USER, MORTISE_PASSWORD";
+            case "NOAUTH", "WRONGPASS" -> "set the options user and password, or password-file";
             case "NOPERM" -> "give its user the rights listed in docs/stores/redis.md";
             case "WRONGTYPE" -> "something else than Mortise uses its keys: choose another prefix";
             case "MOVED", "ASK", "CROSSSLOT" -> "it belongs to a Cluster: use redis+cluster://";
@@ -69,7 +84,9 @@ final class Failures {
         if (code.equals("NOPERM")) {
             what = (what.contains(code) ? "" : code + " ") + what + Script.commandOf(what);
         }
-        return new StoreFailure(what, advice, code.isEmpty(), error);
+        return TEMPORARY.contains(code)
+                ? StoreFailure.temporary(what, advice, false, error)
+                : new StoreFailure(what, advice, code.isEmpty(), error);
     }
 
     /** The connection failed, or there was none. */

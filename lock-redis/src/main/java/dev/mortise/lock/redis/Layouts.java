@@ -71,6 +71,7 @@ final class Layouts {
     private static final class Reasons {
         private final List<String> told = new ArrayList<>();
         private @Nullable String advice;
+        private int permanent;
 
         void add(HostAndPort server, String what, @Nullable String advice) {
             told.add(what.contains(server.toString()) ? what : server + " says " + what);
@@ -83,17 +84,28 @@ final class Layouts {
         void add(HostAndPort server, JedisException failure) {
             if (failure instanceof JedisDataException answer) {
                 StoreFailure trouble = Failures.answered(answer);
+                count(trouble);
                 add(server, String.valueOf(trouble.getMessage()), trouble.advice());
                 return;
             }
             StoreFailure trouble = Failures.disconnected(failure, false, server.toString());
+            count(trouble);
             boolean known = failure instanceof ConnectFailure;
             add(server, String.valueOf(trouble.getMessage()), known ? trouble.advice() : null);
         }
 
+        void count(StoreFailure failure) {
+            permanent += failure.isTransient() ? 0 : 1;
+        }
+
+        /** Permanent only if every server's reason is. */
         ConnectFailure refused(String what, String otherwise) {
-            return new ConnectFailure(
-                    what + " (" + String.join("; ", told) + ")", advice == null ? otherwise : advice, null);
+            return new ConnectFailure(new StoreFailure(
+                    permanent > 0 && permanent >= told.size() ? StoreFailure.Kind.OTHER : StoreFailure.Kind.TEMPORARY,
+                    what + " (" + String.join("; ", told) + ")",
+                    advice == null ? otherwise : advice,
+                    false,
+                    null));
         }
     }
 
@@ -211,6 +223,7 @@ final class Layouts {
                     case "NOPERM" -> "let the user at the sentinels run sentinel|get-master-addr-by-name";
                     default -> message.startsWith("ERR unknown command") ? "it is no sentinel: use redis://" : null;
                 };
+                reasons.count(Failures.answered(e));
                 reasons.add(sentinel, message, advice);
             } catch (JedisException e) {
                 reasons.add(sentinel, e);

@@ -124,7 +124,7 @@ final class RenewalBatch {
                 StoreFailure why = failure == null ? other : failure;
                 throw why != null
                         ? why
-                        : new StoreFailure("no answer in time", "check that the servers answer", true, null);
+                        : StoreFailure.temporary("no answer in time", "check that the servers answer", true, null);
             }
             return Renewal.of(live, ended);
         }

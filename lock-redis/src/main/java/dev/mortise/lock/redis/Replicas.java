@@ -51,6 +51,9 @@ final class Replicas {
             LOG.log(Level.DEBUG, "release of a grant with too few replicas", e);
         }
         throw new StoreFailure(
+                error == null || !Failures.code(error).equals("NOPERM")
+                        ? StoreFailure.Kind.TEMPORARY
+                        : StoreFailure.Kind.OTHER,
                 acknowledged + " of " + settings.replicas() + " replicas acknowledged " + what + " in time, which "
                         + (undone ? "was given back" : "is being given back")
                         + (error == null ? "" : ": " + error.getMessage()),

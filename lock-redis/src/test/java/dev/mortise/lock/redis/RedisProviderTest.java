@@ -139,7 +139,7 @@ class RedisProviderTest {
                 assertThat(thrown)
                         .as(uri)
                         .isInstanceOf(LockStoreException.class)
-                        .hasMessageContaining("MORTISE_PASSWORD");
+                        .hasMessageContaining("password-file");
                 assertThat(thrown.toString()).doesNotContain("hunter2");
                 assertThat(((LockStoreException) thrown).mayHaveTakenEffect()).isFalse();
             }
@@ -147,7 +147,7 @@ class RedisProviderTest {
         try (RedisServer server = new RedisServer()) {
             assertThatThrownBy(() -> open("redis://:hunter2@127.0.0.1:" + server.port()))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("MORTISE_PASSWORD");
+                    .hasMessageContaining("password-file");
         }
     }
 

@@ -405,16 +405,22 @@ final class Acquisition {
     private Runnable fail(String why, String advice) {
         StringJoiner answers = new StringJoiner("; ", why + " (", ")");
         boolean may = false;
+        int refusing = 0;
         synchronized (this) {
             for (int i = 0; i < quorum.size(); i++) {
                 answers.add(quorum.node(i).name() + ": " + described(votes[i], silent[i]));
                 may |= accepted[i] || unanswered[i] > 0;
+                Vote vote = votes[i];
+                if (vote == null ? Failures.isPermanent(silent[i]) : vote.answer() == Answer.OTHER_TERMS) {
+                    refusing++;
+                }
             }
         }
         if (may) {
             widening.everywhere(owner);
         }
-        StoreFailure failure = StoreFailure.unavailable(answers.toString(), advice, may, null);
+        StoreFailure failure =
+                new StoreFailure(Failures.kind(refusing, quorum.size()), answers.toString(), advice, may, null);
         return end(() -> outcome.completeExceptionally(failure));
     }
 

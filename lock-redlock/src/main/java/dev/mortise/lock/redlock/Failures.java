@@ -1,12 +1,28 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Silence;
 import java.util.concurrent.CompletionException;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the failure of a request to one server. */
 final class Failures {
+    /** Redis error codes that a retry does not fix. */
+    private static final Pattern PERMANENT = Pattern.compile(
+            "\\b(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|MISCONF|DENIED)\\b|user executing the script can't");
+
     private Failures() {}
+
+    /** {@code why} is a result of {@link #why}, or null if the request did not fail. */
+    static boolean isPermanent(@Nullable String why) {
+        return why != null && PERMANENT.matcher(why).find();
+    }
+
+    /** A failure is permanent if the servers that refuse permanently leave no majority. */
+    static StoreFailure.Kind kind(long refusing, int servers) {
+        return refusing > servers / 2 ? StoreFailure.Kind.OTHER : StoreFailure.Kind.UNAVAILABLE;
+    }
 
     static boolean mayHaveTakenEffect(@Nullable Throwable failure) {
         return !(failure != null && cause(failure) instanceof Silence silence) || silence.mayHaveTakenEffect();

@@ -4,6 +4,7 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Terms;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.StringJoiner;
@@ -171,8 +172,16 @@ final class Quorum {
                         names.add(
                                 nodes.get(i).name() + ": " + (why != null ? why : answered ? "answered" : noAnswer()));
                     }
-                    failure = StoreFailure.unavailable(
-                            names.toString(), "check that the servers run and can be reached", true, null);
+                    failure = new StoreFailure(
+                            Failures.kind(
+                                    Arrays.stream(silent)
+                                            .filter(Failures::isPermanent)
+                                            .count(),
+                                    n),
+                            names.toString(),
+                            "check that the servers run and can be reached",
+                            true,
+                            null);
                 }
             }
             counting.end(answers, failure);

@@ -256,7 +256,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         if (cause instanceof StoreFailure unavailable) {
             return unavailable.toException(store, tried);
         }
-        return new LockStoreException(store, tried + ": " + cause, "report this as a defect", true, cause);
+        return LockStoreException.permanentFailure(store, tried + ": " + cause, "report this as a defect", true, cause);
     }
 
     private void requireOpen(String tried) {

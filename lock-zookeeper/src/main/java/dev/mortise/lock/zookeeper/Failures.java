@@ -1,11 +1,25 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.StoreFailure;
+import java.util.EnumSet;
+import java.util.Set;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.KeeperException.Code;
 
 /** Maps ZooKeeper result codes to {@link StoreFailure}. */
 final class Failures {
+
+    private static final Set<Code> TEMPORARY = EnumSet.of(
+            Code.CONNECTIONLOSS,
+            Code.OPERATIONTIMEOUT,
+            Code.REQUESTTIMEOUT,
+            Code.SESSIONEXPIRED,
+            Code.SESSIONMOVED,
+            Code.UNKNOWNSESSION,
+            Code.NOTREADONLY,
+            Code.THROTTLEDOP,
+            Code.NONODE,
+            Code.NODEEXISTS);
 
     private Failures() {}
 
@@ -25,10 +39,9 @@ final class Failures {
                     case NOAUTH ->
                         "give its user the rights listed in docs/stores/zookeeper.md on this node, or the right user and"
                                 + " password";
-                    case AUTHFAILED ->
-                        "give the right user and password in the URI or as MORTISE_USER, MORTISE_PASSWORD";
+                    case AUTHFAILED -> "check the options user and password, or password-file";
                     case INVALIDACL, SESSIONCLOSEDREQUIRESASLAUTH ->
-                        "give user and password in the URI or as MORTISE_USER, MORTISE_PASSWORD";
+                        "set the options user and password, or password-file";
                     case NONODE -> "somebody has removed it: try again";
                     case QUOTAEXCEEDED -> "raise the quota, or lock fewer names at a time";
                     case NOTREADONLY -> "it has lost the other servers: try again when they are back";
@@ -38,6 +51,10 @@ final class Failures {
                 };
         boolean effect = what == Code.CONNECTIONLOSS || what == Code.OPERATIONTIMEOUT || what == Code.REQUESTTIMEOUT;
         return new StoreFailure(
-                said + " at " + path, advice, effect, what == null ? null : KeeperException.create(what, path));
+                TEMPORARY.contains(what) ? StoreFailure.Kind.TEMPORARY : StoreFailure.Kind.OTHER,
+                said + " at " + path,
+                advice,
+                effect,
+                what == null ? null : KeeperException.create(what, path));
     }
 }

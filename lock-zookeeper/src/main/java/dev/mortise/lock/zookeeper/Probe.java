@@ -59,7 +59,7 @@ final class Probe {
                 }
             }
         } catch (StoreFailure e) {
-            throw new LockStoreException(store, "open: " + e.getMessage(), e.advice(), false, e);
+            throw e.withoutEffect().toException(store, "open");
         } catch (IOException e) {
             throw new LockStoreException(
                     store, "open: " + e.getMessage(), "see whether the address is right", false, e);

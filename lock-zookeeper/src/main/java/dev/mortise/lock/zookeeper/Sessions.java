@@ -67,7 +67,8 @@ final class Sessions {
                 }
                 session.addUser();
             } catch (IOException e) {
-                throw new StoreFailure(String.valueOf(e.getMessage()), "see whether the address is right", false, e);
+                throw StoreFailure.temporary(
+                        String.valueOf(e.getMessage()), "see whether the address is right", false, e);
             } finally {
                 lock.unlock();
             }
@@ -101,7 +102,7 @@ final class Sessions {
                 }
             }
             if (limit.isOver()) {
-                throw new StoreFailure("sessions end at once", "see the log of the servers", false, null);
+                throw StoreFailure.temporary("sessions end at once", "see the log of the servers", false, null);
             }
         }
     }
