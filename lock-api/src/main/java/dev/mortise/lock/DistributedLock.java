@@ -24,9 +24,11 @@ import java.util.function.UnaryOperator;
  * them. What befalls the claim in that time is found out by whoever has the lock then. There are no turns where {@linkplain
  * dev.mortise.lock.spi.Guarantees#claimPerLease() each lease needs a claim}.
  *
- * <p><b>Errors.</b> That somebody else holds the lock is an empty result. {@link LockStoreException}: the store did not
- * answer; whether or not the request took effect, the client sees to it that nothing stays acquired. {@link
- * IllegalStateException}: the client is closed.
+ * <p><b>Errors.</b> A lock that somebody else holds gives an empty result. A wait retries {@linkplain
+ * LockStoreException#isTransient() transient} failures until its patience ends or, without one, until the {@linkplain
+ * LockClient.Builder#outageLimit outage limit}; it then throws the last {@link LockStoreException}. A permanent failure,
+ * or any failure without patience, is thrown at once. The client undoes whatever a failed request may have acquired.
+ * {@link IllegalStateException} means that the client is closed.
  */
 @CheckReturnValue
 public final class DistributedLock {
@@ -110,7 +112,7 @@ public final class DistributedLock {
         return engine.acquire(name, terms(), true, patience(patience));
     }
 
-    /** Waits as long as it takes. */
+    /** Waits until the lock is free, unless the store stays unavailable for the outage limit. */
     public Lease acquire() throws InterruptedException {
         return engine.acquire(name, terms(), true, Nanos.FOREVER)
                 .orElseThrow(() ->

@@ -5,7 +5,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import java.security.SecureRandom;
-import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.SplittableRandom;
@@ -30,6 +29,7 @@ final class EngineContext {
     private final Gateway gateway;
     private final Workers workers;
     private final long callTimeout;
+    private final long outageLimit;
     private final String label;
 
     /** How many leases of this client one claim may serve. */
@@ -48,16 +48,16 @@ final class EngineContext {
             TimeSource time,
             Gateway gateway,
             Workers workers,
-            Duration callTimeout,
-            String label,
+            EngineSettings settings,
             List<LockListener> listeners) {
         this.store = store;
         this.guarantees = guarantees;
         this.time = time;
         this.gateway = gateway;
         this.workers = workers;
-        this.callTimeout = Nanos.of(callTimeout);
-        this.label = label;
+        this.callTimeout = Nanos.of(settings.callTimeout());
+        this.outageLimit = Nanos.of(settings.outageLimit());
+        this.label = settings.label();
         this.turns = Hold.turnsPerClaim(guarantees);
         this.events = new Events(store, listeners, workers.waiting());
         // A fixed seed makes runs in virtual time repeatable.
@@ -100,6 +100,10 @@ final class EngineContext {
     /** In nanoseconds, like all times in the engine. */
     long callTimeout() {
         return callTimeout;
+    }
+
+    long outageLimit() {
+        return outageLimit;
     }
 
     long now() {

@@ -30,6 +30,11 @@ interface Gateway {
 
     void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done);
 
+    /** A read that shows whether the store responds. */
+    default void ping(String name, Executor on, Answer<Boolean> done) {
+        on.execute(() -> done.come(true, null));
+    }
+
     /** Takes an answer, or what the store threw. A null answer without an error is for {@code adopt} to give. */
     interface Answer<T> {
         void come(@Nullable T answer, @Nullable Throwable error);
@@ -95,6 +100,11 @@ interface Gateway {
         @Override
         public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
             on.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
+        }
+
+        @Override
+        public void ping(String name, Executor on, Answer<Boolean> done) {
+            on.execute(() -> run(() -> backend.holder(name).isPresent(), done));
         }
 
         private interface Question<T> {

@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.ClientOptions;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -16,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -54,16 +56,6 @@ import org.jspecify.annotations.Nullable;
 public final class LockClient implements AutoCloseable {
     private static final Duration DEFAULT_LEASE = Duration.ofSeconds(30);
     private static final Duration LONGEST_CALL_TIMEOUT = Duration.ofSeconds(3);
-
-    private static final Option<Duration> LEASE = Option.duration(
-            "lease", "30s", "How long the store keeps a lock for a holder of which it hears nothing more.");
-    private static final Option<Duration> CALL_TIMEOUT = Option.duration(
-            "call-timeout", "3s", "The longest that a call to the store may take, beyond the patience of an acquire.");
-    private static final Option<String> LABEL =
-            Option.text("label", "", "Who this is, for people who ask for the holder; default host and process.");
-
-    /** The options of the client itself, which go beside those of every store. */
-    static final List<Option<?>> OPTIONS = List.of(LEASE, CALL_TIMEOUT, LABEL);
 
     private final LockBackend backend;
     private final Engine engine;
@@ -206,6 +198,7 @@ public final class LockClient implements AutoCloseable {
         private final List<LockListener> listeners = new ArrayList<>();
         private @Nullable Duration lease;
         private @Nullable Duration callTimeout;
+        private @Nullable Duration outageLimit;
         private @Nullable String label;
         private @Nullable TimeSource time;
         private @Nullable Providers providers;
@@ -214,9 +207,10 @@ public final class LockClient implements AutoCloseable {
             this.uri = uri;
             this.backend = backend;
             if (uri != null) {
-                lease = option(uri, LEASE);
-                callTimeout = option(uri, CALL_TIMEOUT);
-                label = option(uri, LABEL);
+                lease = option(uri, ClientOptions.LEASE);
+                callTimeout = option(uri, ClientOptions.CALL_TIMEOUT);
+                label = option(uri, ClientOptions.LABEL);
+                outageLimit = option(uri, ClientOptions.OUTAGE_LIMIT);
             }
         }
 
@@ -245,6 +239,19 @@ public final class LockClient implements AutoCloseable {
         @CanIgnoreReturnValue
         public Builder callTimeout(Duration callTimeout) {
             this.callTimeout = Objects.requireNonNull(callTimeout, "callTimeout");
+            return this;
+        }
+
+        /**
+         * How long {@link DistributedLock#acquire()}, {@code run} and {@code call} retry during a continuous outage of the
+         * store; 60 s by default. A wait with a patience retries until that ends. Zero turns retries off for all waits.
+         */
+        @CanIgnoreReturnValue
+        public Builder outageLimit(Duration outageLimit) {
+            if (outageLimit.isNegative()) {
+                throw new IllegalArgumentException("outage-limit must not be negative: " + outageLimit);
+            }
+            this.outageLimit = outageLimit;
             return this;
         }
 
@@ -285,6 +292,9 @@ public final class LockClient implements AutoCloseable {
             }
             requireRetries(lease, callTimeout);
             String label = shownAs(this.label);
+            Duration outageLimit = this.outageLimit != null
+                    ? this.outageLimit
+                    : ClientOptions.OUTAGE_LIMIT.parse(ClientOptions.OUTAGE_LIMIT.fallback());
             SystemTime ownTime = time == null ? new SystemTime() : null;
             TimeSource time = ownTime == null ? Objects.requireNonNull(this.time) : ownTime;
             LockBackend opened = backend;
@@ -293,14 +303,20 @@ public final class LockClient implements AutoCloseable {
                 StoreUri parsed = Objects.requireNonNull(uri);
                 store = parsed.toString();
                 opened = (providers == null ? Providers.find() : providers)
-                        .open(parsed, OPTIONS, BackendContext.of(time::nanoTime, callTimeout));
+                        .open(parsed, ClientOptions.ALL, backendContext(time, callTimeout, outageLimit));
             } else {
                 store = opened.toString();
             }
             try {
                 Workers workers = time instanceof VirtualTime virtual ? Workers.in(virtual) : Workers.threads();
                 Engine engine = new Engine(new EngineContext(
-                        store, opened.guarantees(), time, Gateway.to(opened), workers, callTimeout, label, listeners));
+                        store,
+                        opened.guarantees(),
+                        time,
+                        Gateway.to(opened),
+                        workers,
+                        new EngineSettings(callTimeout, outageLimit, label),
+                        listeners));
                 return new LockClient(opened, engine, lease, callTimeout, ownTime);
             } catch (RuntimeException e) {
                 if (backend == null) {
@@ -308,6 +324,14 @@ public final class LockClient implements AutoCloseable {
                 }
                 throw e;
             }
+        }
+
+        private static BackendContext backendContext(TimeSource time, Duration callTimeout, Duration outageLimit) {
+            BackendContext context = BackendContext.of(time::nanoTime, callTimeout);
+            // The limit counts from the first error, so a backend may hide only a small part of an outage.
+            return outageLimit.isZero()
+                    ? context
+                    : context.withOutageTolerance(Collections.max(List.of(callTimeout, outageLimit.dividedBy(10))));
         }
 
         private static String shownAs(@Nullable String label) {

@@ -39,6 +39,9 @@ final class Undos {
 
         int calls;
 
+        /** The retry after a failed call, until it is sent. */
+        Alarms.@Nullable Alarm retry;
+
         Undo(Claim claim, long token, boolean again, long giveUp) {
             this.claim = claim;
             this.token = token;
@@ -63,6 +66,8 @@ final class Undos {
         if (undo.calling != 0 || !undos.contains(undo)) {
             return;
         }
+        context.alarms().cancel(undo.retry);
+        undo.retry = null;
         int call = ++undo.calls;
         undo.calling = call;
         LockStoreException hung = new LockStoreException(
@@ -135,13 +140,22 @@ final class Undos {
         long backOff =
                 Math.min(Nanos.of(undo.claim.lease()) / 3, (context.callTimeout() / 16) << Math.min(undo.failures, 10));
         undo.failures++;
-        context.alarms().at(now + Math.max(backOff, 1), () -> send(undo));
+        undo.retry = context.alarms().at(now + Math.max(backOff, 1), () -> send(undo));
     }
 
     private void forget(Undo undo) {
         undos.remove(undo);
         if (allDone != null && undos.isEmpty()) {
             allDone.complete(null);
+        }
+    }
+
+    /** Skips the back-off of this name's failed releases, whose claims may block a waiter. */
+    void retryNow(String name) {
+        for (Undo undo : undos) {
+            if (undo.retry != null && undo.claim.name().equals(name)) {
+                send(undo);
+            }
         }
     }
 

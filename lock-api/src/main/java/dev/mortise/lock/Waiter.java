@@ -119,6 +119,10 @@ final class Waiter {
         return Nanos.reached(now, end);
     }
 
+    boolean isUnlimited() {
+        return end - start >= Nanos.FOREVER;
+    }
+
     void arrived(long number) {
         this.number = number;
     }

@@ -8,11 +8,13 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -33,11 +35,13 @@ final class Waiters {
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
+    private final Outages outages;
 
     Waiters(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
+        outages = new Outages(context, undos);
     }
 
     /**
@@ -102,11 +106,26 @@ final class Waiters {
             if (line.size() == 1) {
                 askOrPark(waiter);
             } else {
-                waiter.setAlarm(waiter.end(), () -> finish(waiter, Optional.empty(), null));
+                waiter.setAlarm(waiter.end(), () -> timedOutInLine(waiter, line));
             }
             return waiter;
         } finally {
             context.unlock();
+        }
+    }
+
+    /** Ends a wait that never reached the head of its line. It must not report an unavailable store as "held". */
+    private void timedOutInLine(Waiter waiter, Set<Waiter> line) {
+        Throwable failure = outages.lastFailure(waiter.name());
+        boolean headMayHideOutage = line.iterator().next().state() == Waiter.State.CALLING && context.outageLimit() > 0;
+        line.remove(waiter);
+        outsideLines.add(waiter);
+        if (holds.ownHold(waiter.name()) != null) {
+            finish(waiter, Optional.empty(), null);
+        } else if (failure == null && headMayHideOutage) {
+            outages.check(waiter.name(), found -> finish(waiter, Optional.empty(), found));
+        } else {
+            finish(waiter, Optional.empty(), failure);
         }
     }
 
@@ -135,6 +154,7 @@ final class Waiters {
     }
 
     private void park(Waiter head, long until) {
+        outages.forget(head.name());
         head.pauseUntil(until, () -> {
             if (head.isOver(context.now())) {
                 finish(head, Optional.empty(), null);
@@ -148,7 +168,9 @@ final class Waiters {
         Duration left = waiter.left(context.now());
         Claim claim = begin(waiter, left);
         context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
-        waiter.send(claim, left, (attempt, error) -> answered(waiter, claim, attempt, error));
+        // A retry does not block in the store, because only a response shows that the outage is over.
+        Duration patience = outages.lastFailure(waiter.name()) == null ? left : Duration.ZERO;
+        waiter.send(claim, patience, (attempt, error) -> answered(waiter, claim, attempt, error));
     }
 
     private Claim begin(Waiter waiter, Duration left) {
@@ -258,6 +280,8 @@ final class Waiters {
                     undos.add(claim, 0, true);
                 }
                 grant = null;
+            } else {
+                outages.responded(waiter.name());
             }
             long now = context.now();
             if (grant != null) {
@@ -273,7 +297,9 @@ final class Waiters {
             if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
-            if (failure != null) {
+            if (failure != null && waiter.inLine() && outages.isRetryable(failure)) {
+                retry(waiter, failure);
+            } else if (failure != null) {
                 finish(waiter, Optional.empty(), failure);
             } else if (!waiter.inLine() || waiter.isOver(now)) {
                 finish(waiter, Optional.empty(), null);
@@ -282,6 +308,18 @@ final class Waiters {
             }
         } finally {
             context.unlock();
+        }
+    }
+
+    private void retry(Waiter head, Throwable failure) {
+        head.pauseUntil(outages.failed(head.name(), failure), () -> askOrPark(head));
+        List<Waiter> line = new ArrayList<>(Objects.requireNonNull(lines.get(head.name())));
+        // From the back, so that none of those that give up becomes the head and sends a request.
+        Collections.reverse(line);
+        for (Waiter waiter : line) {
+            if (outages.mustGiveUp(waiter)) {
+                finish(waiter, Optional.empty(), failure);
+            }
         }
     }
 
@@ -310,15 +348,14 @@ final class Waiters {
             return;
         }
         waiter.finish(failure);
-        if (!waiter.inLine()) {
-            outsideLines.remove(waiter);
-        } else {
+        if (!outsideLines.remove(waiter) && waiter.inLine()) {
             LinkedHashSet<Waiter> line = lines.get(waiter.name());
             if (line != null) {
                 boolean wasHead = line.iterator().next() == waiter;
                 line.remove(waiter);
                 if (line.isEmpty()) {
                     lines.remove(waiter.name());
+                    outages.forget(waiter.name());
                 } else if (wasHead && !context.isClosed()) {
                     Waiter head = line.iterator().next();
                     head.cancelAlarm();

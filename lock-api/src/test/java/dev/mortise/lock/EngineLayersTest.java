@@ -20,6 +20,7 @@ class EngineLayersTest {
             List.of(EngineContext.class),
             List.of(Undos.class),
             List.of(HoldTable.class, Waiter.class),
+            List.of(Outages.class),
             List.of(Waiters.class, Handover.class),
             List.of(Engine.class),
             List.of(DistributedLock.class),

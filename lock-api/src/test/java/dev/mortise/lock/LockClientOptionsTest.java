@@ -121,7 +121,8 @@ class LockClientOptionsTest {
                 "quorum://h?tsl=true",
                 Map.of(),
                 "unknown option tsl",
-                "call-timeout, key, label, lease, replicas, tls");
+                "call-timeout, key, label, lease",
+                "replicas, tls");
         assertRefused("quorum://h", Map.of("LEASE", "30s"), "unknown option LEASE");
         assertRefused("quorum://h", Map.of("", "30s"), "unknown option");
     }

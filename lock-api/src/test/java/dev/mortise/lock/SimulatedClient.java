@@ -82,8 +82,7 @@ final class SimulatedClient {
                 time,
                 between.apply(new Network()),
                 new OneThread(),
-                CALL_TIMEOUT,
-                "c" + number,
+                new EngineSettings(CALL_TIMEOUT, Duration.ofSeconds(60), "c" + number),
                 List.of(events::add)));
     }
 

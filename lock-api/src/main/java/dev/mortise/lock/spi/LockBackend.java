@@ -47,6 +47,7 @@ import java.util.function.Consumer;
  * {@link LockStoreException} that says which store, what was tried, what to do, and whether the request
  * {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}; it is never turned into an answer. A
  * client library's own resending is switched off for {@code acquire}, or makes its outcome unknown.
+ * The exception also says whether the failure {@linkplain LockStoreException#isTransient() is transient}.
  */
 public interface LockBackend extends AutoCloseable {
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import java.util.concurrent.TimeUnit;
@@ -155,6 +156,7 @@ final class QueueWait {
                 if (!e.isUnavailable()
                         || now - troubled
                                 > Math.max(settings.budget().toNanos(), TimeUnit.SECONDS.toNanos(entry.seconds()))
+                        || now - troubled > Nanos.of(settings.context().outageTolerance())
                         || entry.state().isUnsure()) {
                     throw e;
                 }

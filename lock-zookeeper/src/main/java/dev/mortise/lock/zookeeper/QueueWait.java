@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.zookeeper.Session.Reply;
@@ -125,6 +126,9 @@ final class QueueWait {
                 if (session.isDead()) {
                     return false;
                 }
+                if (session.disconnectedFor() > Nanos.of(settings.context().outageTolerance())) {
+                    throw Failures.silence("no connection to a server");
+                }
                 if (!watched) {
                     watched = watch(session, ahead);
                     if (!watched) {
@@ -147,7 +151,8 @@ final class QueueWait {
                 try {
                     // Wake up regularly to check the session.
                     ahead.come.get(
-                            Math.min(left, Math.max(50_000_000, session.grantedLease() / 4)), TimeUnit.NANOSECONDS);
+                            Math.min(left, Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLease() / 4))),
+                            TimeUnit.NANOSECONDS);
                     return true;
                 } catch (TimeoutException e) {
                     // Go on.

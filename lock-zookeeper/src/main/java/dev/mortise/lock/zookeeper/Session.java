@@ -111,6 +111,9 @@ final class Session implements Watcher {
     /** When its connection was lost, or when it was last asked about; only while it has none. */
     private volatile long lostAt;
 
+    /** Unlike {@link #lostAt}, not moved by attempts to reconnect. */
+    private volatile long disconnectedAt;
+
     /**
      * Begins one; {@link #opened} tells when it is there.
      *
@@ -150,6 +153,7 @@ final class Session implements Watcher {
         switch (event.getState()) {
             case SyncConnected -> {
                 if (!open.isDone()) {
+                    disconnectedAt = ticker.getAsLong();
                     proof.opened(hosts.firstBegun(), TimeUnit.MILLISECONDS.toNanos(handle.getSessionTimeout()));
                     open.complete(true);
                 }
@@ -169,6 +173,7 @@ final class Session implements Watcher {
                 // Told again with each attempt to connect that fails.
                 if (connected) {
                     lostAt = ticker.getAsLong();
+                    disconnectedAt = lostAt;
                 }
                 connected = false;
             }
@@ -297,6 +302,11 @@ final class Session implements Watcher {
 
     long lastAnswer() {
         return lastAnswer;
+    }
+
+    /** Nanoseconds since an open session lost its connection; zero while it is connected. */
+    long disconnectedFor() {
+        return connected ? 0 : ticker.getAsLong() - disconnectedAt;
     }
 
     long made() {

@@ -1,0 +1,6 @@
+package dev.mortise.lock;
+
+import java.time.Duration;
+
+/** The validated settings of one client. */
+record EngineSettings(Duration callTimeout, Duration outageLimit, String label) {}

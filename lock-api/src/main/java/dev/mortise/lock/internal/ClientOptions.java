@@ -1,0 +1,25 @@
+package dev.mortise.lock.internal;
+
+import dev.mortise.lock.spi.Option;
+import java.time.Duration;
+import java.util.List;
+
+/** The options that the client reads itself, on every store. */
+public final class ClientOptions {
+
+    public static final Option<Duration> LEASE = Option.duration(
+            "lease", "30s", "How long the store keeps a lock for a holder of which it hears nothing more.");
+    public static final Option<Duration> CALL_TIMEOUT = Option.duration(
+            "call-timeout", "3s", "The longest that a call to the store may take, beyond the patience of an acquire.");
+    public static final Option<String> LABEL =
+            Option.text("label", "", "Who this is, for people who ask for the holder; default host and process.");
+
+    public static final Option<Duration> OUTAGE_LIMIT = Option.duration(
+            "outage-limit",
+            "60s",
+            "How long a wait without a limit retries an unavailable store; 0 turns retries off.");
+
+    public static final List<Option<?>> ALL = List.of(LEASE, CALL_TIMEOUT, LABEL, OUTAGE_LIMIT);
+
+    private ClientOptions() {}
+}
