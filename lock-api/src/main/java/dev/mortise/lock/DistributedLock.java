@@ -8,6 +8,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A name to be locked, and the terms of its leases. Holds no state: made from {@link LockClient#lock}, as often as one
@@ -134,8 +135,7 @@ public final class DistributedLock {
      *     beside another holder. If the body threw, that is thrown, with the loss as a suppressed exception
      */
     public <E extends Exception> void run(LockBody<E> body) throws E, InterruptedException {
-        Objects.requireNonNull(body, "body");
-        run(acquire(), body);
+        boolean unused = call(returningTrue(body));
     }
 
     /**
@@ -144,28 +144,55 @@ public final class DistributedLock {
      * @return false if the lock is held and the body was not run
      */
     public <E extends Exception> boolean tryRun(LockBody<E> body) throws E, InterruptedException {
-        Objects.requireNonNull(body, "body");
-        Optional<Lease> lease = tryAcquire();
-        if (lease.isEmpty()) {
-            return false;
-        }
-        run(lease.get(), body);
-        return true;
+        return tryRun(Duration.ZERO, body);
     }
 
-    private static <E extends Exception> void run(Lease lease, LockBody<E> body) throws E {
-        try {
+    /**
+     * As {@link #run}, but waits for at most {@code patience}.
+     *
+     * @return false if the lock was held all that time and the body was not run
+     */
+    public <E extends Exception> boolean tryRun(Duration patience, LockBody<E> body) throws E, InterruptedException {
+        return tryCall(patience, returningTrue(body)).isPresent();
+    }
+
+    /** As {@link #run}, and returns the body's result, which may be null. */
+    public <T extends @Nullable Object, E extends Exception> T call(LockFunction<T, E> body)
+            throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        return engine.call(acquire(), body);
+    }
+
+    /** As {@link #tryCall(Duration, LockFunction)}, but gives up at once if the lock is held. */
+    public <T, E extends Exception> Optional<T> tryCall(LockFunction<T, E> body) throws E, InterruptedException {
+        return tryCall(Duration.ZERO, body);
+    }
+
+    /**
+     * As {@link #call}, but waits for at most {@code patience}.
+     *
+     * @return the body's result, or empty if the lock was held all that time and the body was not run
+     * @throws NullPointerException after the release, if the body returned null: an empty result would hide that it
+     *     ran
+     */
+    public <T, E extends Exception> Optional<T> tryCall(Duration patience, LockFunction<T, E> body)
+            throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        Optional<Lease> lease = tryAcquire(patience);
+        if (lease.isEmpty()) {
+            return Optional.empty();
+        }
+        return Optional.of(Objects.requireNonNull(
+                engine.call(lease.get(), body),
+                "the body of tryCall ran and returned null; return a value, or use tryRun"));
+    }
+
+    private static <E extends Exception> LockFunction<Boolean, E> returningTrue(LockBody<E> body) {
+        Objects.requireNonNull(body, "body");
+        return lease -> {
             body.run(lease);
-        } catch (Throwable e) {
-            lease.close();
-            lease.loss().ifPresent(loss -> e.addSuppressed(new LeaseLostException(loss)));
-            throw e;
-        }
-        lease.close();
-        Optional<Loss> loss = lease.loss();
-        if (loss.isPresent()) {
-            throw new LeaseLostException(loss.get());
-        }
+            return true;
+        };
     }
 
     /**

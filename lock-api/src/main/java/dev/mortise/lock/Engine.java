@@ -12,8 +12,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The top layer of the store-independent logic. It wires the lower layers together, and implements release and close,
- * which involve several of them. {@code docs/architecture.md} shows the layers.
+ * The top layer of the store-independent logic. It wires the lower layers together, and implements release,
+ * which involves several of them. {@code docs/architecture.md} shows the layers.
  *
  * <p>Sources of the design: counting the deadline from before the request is Redlock's validity time; loss by the
  * local deadline follows Chubby's clients (Burrows 2006, section 2.8); one owner per attempt and undoing unknown
@@ -26,6 +26,7 @@ final class Engine {
     private final HoldTable holds;
     private final Waiters waiters;
     private final Handover handover;
+    private final Shutdown shutdown;
 
     Engine(EngineContext context) {
         this.context = context;
@@ -33,6 +34,7 @@ final class Engine {
         holds = new HoldTable(context, undos, hold -> new Lease(new HeldLease(hold)), this::wake);
         waiters = new Waiters(context, undos, holds);
         handover = new Handover(context, undos, holds, this::wake);
+        shutdown = new Shutdown(context, undos, holds, waiters, handover);
     }
 
     private void wake(String name) {
@@ -168,34 +170,34 @@ final class Engine {
         }
     }
 
-    /**
-     * Ends waits, releases what is held, and waits for the store's word at most the call timeout.
-     *
-     * @return false if it was closed before
-     */
-    boolean close() {
-        CompletableFuture<Void> allUndone = new CompletableFuture<>();
-        context.lock();
-        try {
-            if (context.isClosed()) {
-                return false;
-            }
-            context.markClosed();
-            waiters.close();
-            context.alarms().clear();
-            handover.close();
-            holds.close();
-            undos.hurry(allUndone);
-            context.time().schedule(Duration.ofNanos(context.callTimeout()), () -> allUndone.complete(null));
+    /** Runs the body and releases the lease. Throws if the lease was lost at any time. */
+    <T extends @Nullable Object, E extends Exception> T call(Lease lease, LockFunction<T, E> body) throws E {
+        shutdown.enterBody(holdOf(lease));
+        T result;
+        try (lease) {
+            result = body.call(lease);
+        } catch (Throwable e) {
+            lease.loss().ifPresent(loss -> e.addSuppressed(new LeaseLostException(loss)));
+            throw e;
         } finally {
-            context.unlock();
+            shutdown.exitBody(holdOf(lease));
         }
-        context.workers().here().awaitUninterruptibly(allUndone);
-        return true;
+        Optional<Loss> loss = lease.loss();
+        if (loss.isPresent()) {
+            throw new LeaseLostException(loss.get());
+        }
+        return result;
     }
 
-    void closeWorkers() {
-        context.workers().close();
+    /** See {@link Shutdown#close}. */
+    void close(Runnable dispose) {
+        shutdown.close(() -> {
+            try {
+                dispose.run();
+            } finally {
+                context.workers().close();
+            }
+        });
     }
 
     int waiting(String name) {
@@ -218,7 +220,7 @@ final class Engine {
         }
     }
 
-    /** For tests: the state behind a lease. */
+    /** The state behind a lease. */
     static Hold holdOf(Lease lease) {
         return ((HeldLease) lease.control()).hold;
     }

@@ -192,14 +192,17 @@ final class HoldTable {
     }
 
     private void lose(Hold hold, Loss.Reason reason) {
-        Loss loss = new Loss(hold.claim().name(), hold.token(), reason, context.store());
+        notifyLoss(hold, new Loss(hold.claim().name(), hold.token(), reason, context.store()));
+        // Also after REVOKED: where a claim lives in a connection, something of it may be left there.
+        undos.add(hold.claim(), hold.token(), false);
+        onFreed.accept(hold.claim().name());
+    }
+
+    private void notifyLoss(Hold hold, Loss loss) {
         end(hold, Hold.State.LOST);
         long now = context.now();
         context.events().tell(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
         hold.lossSignal().fire(loss, context.workers().waiting());
-        // Also after REVOKED: where a claim lives in a connection, something of it may be left there.
-        undos.add(hold.claim(), hold.token(), false);
-        onFreed.accept(hold.claim().name());
     }
 
     private void leaked(Hold hold) {
@@ -300,15 +303,11 @@ final class HoldTable {
         }
     }
 
-    /** Ends all holds and starts to release their claims. */
-    void close() {
-        for (Hold hold : List.copyOf(holds.values())) {
-            long now = context.now();
-            end(hold, Hold.State.RELEASED);
-            context.events()
-                    .tell(LockEvent.Kind.RELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
-            undos.add(hold.claim(), hold.token(), false);
-        }
+    /** Ends all holds as lost, and returns them. The caller must release their claims. */
+    List<Hold> close() {
+        List<Hold> all = List.copyOf(holds.values());
+        all.forEach(hold -> notifyLoss(hold, Loss.byClose(hold.claim().name(), hold.token(), context.store())));
+        return all;
     }
 
     int size() {

@@ -133,21 +133,20 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * Ends waits, which then throw {@link IllegalStateException}, and releases what is held. Waits for the store's
-     * acknowledgement at most the call timeout; what is not acknowledged by then ends by itself. Idempotent.
+     * Ends all waits and leases. Waits throw {@link IllegalStateException}. Each holder is told of a {@link Loss}, and
+     * {@code run} and {@code call} throw {@link LeaseLostException}. Idempotent.
+     *
+     * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one call
+     * timeout for them, and another for the store. The lock of a body that runs longer is not renewed, but stays held
+     * until the body returns or the lease ends; the connections close then. Bodies are not interrupted.
      */
     @Override
     public void close() {
-        if (engine.close()) {
-            try {
+        engine.close(() -> {
+            try (ownTime) {
                 backend.close();
-            } finally {
-                engine.closeWorkers();
-                if (ownTime != null) {
-                    ownTime.close();
-                }
             }
-        }
+        });
     }
 
     /** A renewal comes at a third of the lease, and one that is not answered must be tried again before the end. */

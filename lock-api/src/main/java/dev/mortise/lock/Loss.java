@@ -12,19 +12,29 @@ public final class Loss implements Serializable {
     private final long token;
     private final Reason reason;
     private final String store;
+    private final boolean clientClosed;
 
     Loss(String name, long token, Reason reason, String store) {
+        this(name, token, reason, store, false);
+    }
+
+    private Loss(String name, long token, Reason reason, String store, boolean clientClosed) {
+        this.clientClosed = clientClosed;
         this.name = name;
         this.token = token;
         this.reason = Objects.requireNonNull(reason, "reason");
         this.store = store;
     }
 
+    static Loss byClose(String name, long token, String store) {
+        return new Loss(name, token, Reason.REVOKED, store, true);
+    }
+
     /** How a lease can be lost. */
     public enum Reason {
         /** The deadline passed without a confirmed renewal; the store may still hold the claim, or have given it away. */
         EXPIRED,
-        /** The store said that the claim is gone, although its time had not come. */
+        /** The lease ended before its deadline: the store dropped the claim, or the client was closed. */
         REVOKED
     }
 
@@ -47,7 +57,7 @@ public final class Loss implements Serializable {
         return "the lease of '" + Claim.printable(name) + "' with token " + token + " in " + store
                 + switch (reason) {
                     case EXPIRED -> " ended without a confirmed renewal";
-                    case REVOKED -> " was ended by the store";
+                    case REVOKED -> clientClosed ? " ended because its client was closed" : " was ended by the store";
                 };
     }
 }

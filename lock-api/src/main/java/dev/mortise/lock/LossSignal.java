@@ -18,6 +18,7 @@ final class LossSignal {
     private final List<Consumer<? super Loss>> callbacks = new ArrayList<>(0);
     private @Nullable CompletableFuture<Loss> future;
     private @Nullable Loss loss;
+    private CompletableFuture<Void> delivered = CompletableFuture.completedFuture(null);
 
     /** A lease with a subscriber is in use, and must not be collected and reported as leaked. */
     @SuppressWarnings("UnusedVariable") // Only the reference matters.
@@ -52,10 +53,15 @@ final class LossSignal {
         this.loss = loss;
         CompletableFuture<Loss> waiting = future;
         if (waiting != null) {
-            on.execute(() -> waiting.complete(loss));
+            deliver(waiting::complete, loss, on);
         }
         callbacks.forEach(callback -> deliver(callback, loss, on));
         dropSubscribers();
+    }
+
+    /** Completes when all subscribers notified so far have returned. */
+    CompletableFuture<Void> delivered() {
+        return delivered;
     }
 
     void dropSubscribers() {
@@ -64,13 +70,19 @@ final class LossSignal {
         retained = null;
     }
 
-    private static void deliver(Consumer<? super Loss> callback, Loss loss, Executor on) {
-        on.execute(() -> {
-            try {
-                callback.accept(loss);
-            } catch (Throwable e) {
-                LOG.log(Level.WARNING, "a callback for the loss of '" + Claim.printable(loss.name()) + "' threw", e);
-            }
-        });
+    private void deliver(Consumer<? super Loss> callback, Loss loss, Executor on) {
+        CompletableFuture<Void> task = CompletableFuture.runAsync(
+                () -> {
+                    try {
+                        callback.accept(loss);
+                    } catch (Throwable e) {
+                        LOG.log(
+                                Level.WARNING,
+                                "a callback for the loss of '" + Claim.printable(loss.name()) + "' threw",
+                                e);
+                    }
+                },
+                on);
+        delivered = CompletableFuture.allOf(delivered, task);
     }
 }

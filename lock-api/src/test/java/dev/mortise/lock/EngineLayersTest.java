@@ -22,6 +22,7 @@ class EngineLayersTest {
             List.of(HoldTable.class, Waiter.class),
             List.of(Outages.class),
             List.of(Waiters.class, Handover.class),
+            List.of(Shutdown.class),
             List.of(Engine.class),
             List.of(DistributedLock.class),
             List.of(LockClient.class),

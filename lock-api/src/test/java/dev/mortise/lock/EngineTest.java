@@ -16,6 +16,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Handler;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
@@ -763,7 +764,7 @@ class EngineTest {
     void detachedLeaseIsLeftAlone() {
         String ticket = detach(acquire(a));
         int renewals = a.renewCalls;
-        a.engine.close();
+        a.engine.close(() -> {});
         advance(2_900);
         assertThat(a.renewCalls).isEqualTo(renewals);
         assertThat(store.holder("n")).isPresent();
@@ -811,8 +812,10 @@ class EngineTest {
     void close() {
         Lease held = acquire(a);
         CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
-        assertThat(a.engine.close()).isTrue();
-        assertThat(a.engine.close()).isFalse();
+        AtomicInteger disposed = new AtomicInteger();
+        a.engine.close(disposed::incrementAndGet);
+        a.engine.close(disposed::incrementAndGet);
+        assertThat(disposed).hasValue(1);
         advance(0);
         assertThat(held.isHeld()).isFalse();
         assertThatThrownBy(wait::join).hasCauseInstanceOf(IllegalStateException.class);
@@ -827,7 +830,7 @@ class EngineTest {
         List<Long> closed = new ArrayList<>();
         first.onLoss(loss -> {
             long start = world.nanoTime();
-            a.engine.close();
+            a.engine.close(() -> {});
             closed.add(world.nanoTime() - start);
         });
         CompletableFuture<Void> other = a.engine
@@ -850,7 +853,7 @@ class EngineTest {
         a.fates.add(Fate.REPLY_SLOW);
         CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, 1);
         advance(100);
-        a.engine.close();
+        a.engine.close(() -> {});
         advance(0);
         assertThat(wait).isCompletedExceptionally();
         advance(300);

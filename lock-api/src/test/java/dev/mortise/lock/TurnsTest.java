@@ -581,7 +581,7 @@ class TurnsTest {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(4));
         release(a, lease(line.get(0)));
         Lease second = lease(line.get(1));
-        a.engine.close();
+        a.engine.close(() -> {});
         assertThat(second.isHeld()).isFalse();
         assertThat(second.release()).isFalse();
         advance(1_000);

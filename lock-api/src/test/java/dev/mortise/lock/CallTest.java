@@ -1,0 +1,60 @@
+package dev.mortise.lock;
+
+import static java.time.Duration.ofSeconds;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.spi.Claim;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** The methods of {@link DistributedLock} that run a body. */
+class CallTest {
+    private final VirtualTime time = new VirtualTime();
+    private final InMemoryBackend store = new InMemoryBackend(time);
+    private final DistributedLock lock =
+            LockClient.builder(store).time(time).build().lock("a");
+
+    @Test
+    void returnsTheResultAndReleases() throws Exception {
+        assertThat(lock.call(Lease::name)).isEqualTo("a");
+        assertThat(lock.<String, RuntimeException>call(lease -> null)).isNull();
+        assertThat(lock.tryCall(Lease::isHeld)).contains(true);
+        assertThatThrownBy(() -> lock.tryCall(lease -> null)).hasMessageContaining("ran and returned null");
+        assertThat(store.holder("a")).isEmpty();
+    }
+
+    @Test
+    void runsOnlyIfTheLockBecomesFreeInTime() throws Exception {
+        store.acquire(Claim.of("a", "rival", ofSeconds(10)), Duration.ZERO);
+        List<Lease> ran = new ArrayList<>();
+        assertThat(lock.tryCall(ran::add)).isEmpty();
+        assertThat(lock.tryCall(ofSeconds(4), ran::add)).isEmpty();
+        assertThat(lock.tryRun(ofSeconds(4), ran::add)).isFalse();
+        assertThat(ran).isEmpty();
+        assertThat(lock.tryRun(ofSeconds(4), ran::add)).isTrue();
+        assertThat(ran).hasSize(1);
+    }
+
+    @Test
+    void lossReplacesTheResult() {
+        assertThatThrownBy(() -> lock.call(lease -> store.evict("a"))).isInstanceOf(LeaseLostException.class);
+        assertThatThrownBy(() -> lock.tryCall(lease -> store.evict("a"))).isInstanceOf(LeaseLostException.class);
+        assertThatThrownBy(() -> lock.tryRun(ofSeconds(1), lease -> store.evict("a")))
+                .isInstanceOf(LeaseLostException.class);
+    }
+
+    @Test
+    void exceptionOfTheBodyCarriesTheLoss() {
+        IOException thrown = new IOException();
+        assertThatThrownBy(() -> lock.call(lease -> {
+                    store.evict("a");
+                    throw thrown;
+                }))
+                .isSameAs(thrown);
+        assertThat(thrown.getSuppressed()).singleElement().isInstanceOf(LeaseLostException.class);
+    }
+}
