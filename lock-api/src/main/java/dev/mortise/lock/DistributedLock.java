@@ -52,11 +52,12 @@ public final class DistributedLock {
     }
 
     /**
-     * The same lock with another lease: how long the store keeps the lock for a holder of which it hears nothing more.
-     * Raised to the store's shortest and rounded up to its unit.
+     * The same lock with another lease: how long the store keeps the lock for a holder that stops renewing. It is
+     * raised to the store's minimum and rounded up to its unit. A lease below two call timeouts may be lost to a
+     * single renewal that gets no response.
      *
-     * @throws IllegalArgumentException if it is below four call timeouts (too short to try a renewal again), or above the
-     *     store's longest
+     * @throws IllegalArgumentException if it is above the store's maximum, or below both one second and four call
+     *     timeouts
      */
     public DistributedLock withLease(Duration lease) {
         return new DistributedLock(checkLease, engine, name, checkLease.apply(lease), holdAtMost);

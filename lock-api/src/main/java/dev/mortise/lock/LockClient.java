@@ -3,6 +3,7 @@ package dev.mortise.lock;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -22,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -149,13 +151,12 @@ public final class LockClient implements AutoCloseable {
         });
     }
 
-    /** A renewal comes at a third of the lease, and one that is not answered must be tried again before the end. */
+    /** Below one second, a lease is useful only with a call timeout that leaves time to retry a renewal. */
     private static void requireRetries(Duration lease, Duration callTimeout) {
-        if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
-            throw new IllegalArgumentException(
-                    "lease " + lease + " is shorter than four call timeouts of " + callTimeout
-                            + ", so that a renewal could not be tried again; ask for a longer lease, or set the option"
-                            + " call-timeout to at most " + lease.dividedBy(4));
+        if (lease.toSeconds() < 1 && lease.dividedBy(4).compareTo(callTimeout) < 0) {
+            throw new IllegalArgumentException("lease " + lease + " is shorter than four call timeouts of "
+                    + callTimeout + "; use a lease of at least 1s, or set the option call-timeout to at most "
+                    + lease.dividedBy(4));
         }
     }
 
@@ -233,7 +234,7 @@ public final class LockClient implements AutoCloseable {
 
         /**
          * The longest that a call to the store may take, beyond the patience of an acquire; 3 s or a quarter of the
-         * lease, whichever is less, unless told. At most a quarter of any lease.
+         * lease, whichever is less, unless told. At most a quarter of any lease below one second.
          */
         @CanIgnoreReturnValue
         public Builder callTimeout(Duration callTimeout) {
@@ -301,8 +302,9 @@ public final class LockClient implements AutoCloseable {
             if (opened == null) {
                 StoreUri parsed = Objects.requireNonNull(uri);
                 store = parsed.toString();
-                opened = (providers == null ? Providers.find() : providers)
-                        .open(parsed, ClientOptions.ALL, backendContext(time, callTimeout, outageLimit));
+                Providers found = providers == null ? Providers.find() : providers;
+                BackendContext context = backendContext(time, callTimeout, outageLimit);
+                opened = open(() -> found.open(parsed, ClientOptions.ALL, context), callTimeout);
             } else {
                 store = opened.toString();
             }
@@ -322,6 +324,25 @@ public final class LockClient implements AutoCloseable {
                     opened.close();
                 }
                 throw e;
+            }
+        }
+
+        /**
+         * A short lease implies a short call timeout, which a JVM that still loads the driver cannot meet. Such a client
+         * retries a slow connect for as long as a default client waits.
+         */
+        private LockBackend open(Supplier<LockBackend> connect, Duration timeout) {
+            boolean shortened = callTimeout == null && timeout.compareTo(LONGEST_CALL_TIMEOUT) < 0;
+            Deadline end = Deadline.after(LONGEST_CALL_TIMEOUT);
+            while (true) {
+                Deadline slow = Deadline.after(timeout.dividedBy(2));
+                try {
+                    return connect.get();
+                } catch (LockStoreException e) {
+                    if (!shortened || !e.isTransient() || !slow.isOver() || end.isOver()) {
+                        throw e;
+                    }
+                }
             }
         }
 

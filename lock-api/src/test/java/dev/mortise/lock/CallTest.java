@@ -10,6 +10,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The methods of {@link DistributedLock} that run a body. */
 class CallTest {
@@ -56,5 +58,14 @@ class CallTest {
                 }))
                 .isSameAs(thrown);
         assertThat(thrown.getSuppressed()).singleElement().isInstanceOf(LeaseLostException.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 10, 11})
+    void shortLeaseNeedsNoOtherSetting(int seconds) throws Exception {
+        lock.withLease(ofSeconds(seconds)).run(lease -> {
+            time.advance(ofSeconds(100));
+            assertThat(lease.remaining()).isPositive().isLessThan(ofSeconds(seconds));
+        });
     }
 }
