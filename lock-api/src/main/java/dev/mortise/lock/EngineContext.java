@@ -32,8 +32,7 @@ final class EngineContext {
     private final long outageLimit;
     private final String label;
 
-    /** How many leases of this client one claim may serve. */
-    private final int turns;
+    private final TokenScale tokens;
 
     private final Events events;
     private final SplittableRandom jitter;
@@ -58,7 +57,7 @@ final class EngineContext {
         this.callTimeout = Nanos.of(settings.callTimeout());
         this.outageLimit = Nanos.of(settings.outageLimit());
         this.label = settings.label();
-        this.turns = Hold.turnsPerClaim(guarantees);
+        this.tokens = new TokenScale(Hold.turnsPerClaim(guarantees), settings.tokenEpoch());
         this.events = new Events(store, listeners, workers.waiting());
         // A fixed seed makes runs in virtual time repeatable.
         this.jitter = time instanceof SystemTime ? new SplittableRandom() : new SplittableRandom(label.hashCode());
@@ -93,8 +92,8 @@ final class EngineContext {
         return alarms;
     }
 
-    int turns() {
-        return turns;
+    TokenScale tokens() {
+        return tokens;
     }
 
     /** In nanoseconds, like all times in the engine. */
@@ -174,15 +173,10 @@ final class EngineContext {
         if (!Nanos.reached(time.nanoTime(), grant.since())) {
             return "its 'since' lies in the future";
         }
-        if (grant.token() > largestToken()) {
-            return "its token " + grant.token() + " is larger than " + largestToken();
+        if (grant.token() > tokens.largestStoreToken()) {
+            return "its token " + grant.token() + " is larger than " + tokens.largestStoreToken();
         }
         return null;
-    }
-
-    /** The largest store token that leaves room for all turns. */
-    long largestToken() {
-        return Long.MAX_VALUE / turns;
     }
 
     LockStoreException invalidResponse(String call, String name, String wrong) {

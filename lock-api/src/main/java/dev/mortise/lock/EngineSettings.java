@@ -3,4 +3,4 @@ package dev.mortise.lock;
 import java.time.Duration;
 
 /** The validated settings of one client. */
-record EngineSettings(Duration callTimeout, Duration outageLimit, String label) {}
+record EngineSettings(Duration callTimeout, Duration outageLimit, String label, int tokenEpoch) {}

@@ -167,7 +167,7 @@ final class Handover {
             return;
         }
         long now = context.now();
-        Hold hold = new Hold(grant, context.turns(), 0, terms.holdAtMost(), now, caller);
+        Hold hold = new Hold(grant, context.tokens(), 0, terms.holdAtMost(), now, caller);
         if (context.isClosed() || hold.isExpired(now) || holds.outdated(grant)) {
             undos.add(claim, hold.token(), false);
             done.complete(Optional.empty());

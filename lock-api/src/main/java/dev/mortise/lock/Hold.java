@@ -44,10 +44,9 @@ final class Hold {
 
     private final long acquiredAt;
 
-    /** How many leases the claim may serve: {@link #TURNS}, or one. */
-    private final int turns;
+    private final TokenScale tokens;
 
-    /** How many it served before this one. */
+    /** How many leases the claim served before this one. */
     private final int turn;
 
     private final long grantedAt;
@@ -82,13 +81,13 @@ final class Hold {
     private @Nullable CompletableFuture<Void> landed;
 
     /** The first lease of a claim. */
-    Hold(Grant grant, int turns, long lastInLine, long holdAtMost, long now, Caller caller) {
-        this(grant, turns, 0, now, lastInLine, holdAtMost, grant.since(), now, caller);
+    Hold(Grant grant, TokenScale tokens, long lastInLine, long holdAtMost, long now, Caller caller) {
+        this(grant, tokens, 0, now, lastInLine, holdAtMost, grant.since(), now, caller);
     }
 
     private Hold(
             Grant grant,
-            int turns,
+            TokenScale tokens,
             int turn,
             long grantedAt,
             long lastInLine,
@@ -97,9 +96,9 @@ final class Hold {
             long now,
             Caller caller) {
         this.claim = grant.claim();
-        this.token = grant.token() * turns + turn;
+        this.token = tokens.leaseToken(grant.token(), turn);
         this.grant = grant;
-        this.turns = turns;
+        this.tokens = tokens;
         this.turn = turn;
         this.grantedAt = grantedAt;
         this.lastInLine = lastInLine;
@@ -191,7 +190,7 @@ final class Hold {
      * left of the lease is what every holder has at times.
      */
     boolean mayServe(long number, Terms terms, long now) {
-        return turn + 1 < turns
+        return turn + 1 < tokens.turns()
                 && number <= lastInLine
                 && terms.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
@@ -208,12 +207,12 @@ final class Hold {
 
     /** Until when whoever is next waits for the release and for nothing else, on a fair store. */
     long placeFrom(long number, Terms terms, long now) {
-        return mayServe(number, terms, now) ? lastTurn() : turns == 1 ? grantedAt + PASSED_WITHIN : now;
+        return mayServe(number, terms, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + PASSED_WITHIN : now;
     }
 
     /** The next lease of the claim. */
     Hold next(Terms terms, Caller caller, long now) {
-        return new Hold(grant, turns, turn + 1, grantedAt, lastInLine, terms.holdAtMost(), now, now, caller);
+        return new Hold(grant, tokens, turn + 1, grantedAt, lastInLine, terms.holdAtMost(), now, now, caller);
     }
 
     /** The lower bound of the lease's end: 1 % for clocks that run at different speeds, and 2 ms for coarse ones. */

@@ -296,7 +296,9 @@ final class HoldTable {
             Hold own = holds.get(name);
             long token = own != null && own.claim().owner().equals(holder.owner())
                     ? own.token()
-                    : Math.min(holder.token(), context.largestToken()) * context.turns();
+                    : context.tokens()
+                            .leaseToken(
+                                    Math.min(holder.token(), context.tokens().largestStoreToken()), 0);
             return Holder.of(holder.owner(), token, holder.rest());
         } finally {
             context.unlock();

@@ -77,7 +77,8 @@ public final class Lease implements AutoCloseable {
      * asked for. The same for the whole life of the lease. Give it to the resource with every request.
      *
      * <p>It is the number that the store gave to the claim, or, where a claim may serve several leases {@linkplain
-     * DistributedLock in turn}, four times that and the turn.
+     * DistributedLock in turn}, four times that and the turn. The {@linkplain LockClient.Builder#tokenEpoch
+     * token epoch} fills the top bits.
      */
     public long token() {
         return control.token();

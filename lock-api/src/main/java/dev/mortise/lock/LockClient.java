@@ -200,6 +200,7 @@ public final class LockClient implements AutoCloseable {
         private @Nullable Duration callTimeout;
         private @Nullable Duration outageLimit;
         private @Nullable String label;
+        private int tokenEpoch;
         private @Nullable TimeSource time;
         private @Nullable Providers providers;
 
@@ -210,6 +211,7 @@ public final class LockClient implements AutoCloseable {
                 lease = option(uri, ClientOptions.LEASE);
                 callTimeout = option(uri, ClientOptions.CALL_TIMEOUT);
                 label = option(uri, ClientOptions.LABEL);
+                tokenEpoch = uri.get(ClientOptions.TOKEN_EPOCH);
                 outageLimit = option(uri, ClientOptions.OUTAGE_LIMIT);
             }
         }
@@ -252,6 +254,17 @@ public final class LockClient implements AutoCloseable {
                 throw new IllegalArgumentException("outage-limit must not be negative: " + outageLimit);
             }
             this.outageLimit = outageLimit;
+            return this;
+        }
+
+        /**
+         * Adds {@code epoch} times 2^56 to every token; 0 by default, at most 127. Raise it by one in all clients when the
+         * locks move to another store. Resources then accept the new store's tokens, and reject the old store's. They must
+         * compare tokens as 64-bit integers.
+         */
+        @CanIgnoreReturnValue
+        public Builder tokenEpoch(int epoch) {
+            tokenEpoch = ClientOptions.TOKEN_EPOCH.parse(String.valueOf(epoch));
             return this;
         }
 
@@ -316,7 +329,7 @@ public final class LockClient implements AutoCloseable {
                         time,
                         Gateway.to(opened),
                         workers,
-                        new EngineSettings(callTimeout, outageLimit, label),
+                        new EngineSettings(callTimeout, outageLimit, label, tokenEpoch),
                         listeners));
                 return new LockClient(opened, engine, lease, callTimeout, ownTime);
             } catch (RuntimeException e) {

@@ -221,7 +221,7 @@ final class Waiter {
     Hold firstTurn(Grant grant, long now) {
         // For an earlier attempt, the queue at the time of sending is no longer known.
         return new Hold(
-                grant, context.turns(), isLatest(grant.claim()) ? lastInLine : 0, terms.holdAtMost(), now, caller);
+                grant, context.tokens(), isLatest(grant.claim()) ? lastInLine : 0, terms.holdAtMost(), now, caller);
     }
 
     boolean mayTakeTurnAfter(Hold hold, long now) {

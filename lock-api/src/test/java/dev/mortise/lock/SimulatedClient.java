@@ -82,7 +82,7 @@ final class SimulatedClient {
                 time,
                 between.apply(new Network()),
                 new OneThread(),
-                new EngineSettings(CALL_TIMEOUT, Duration.ofSeconds(60), "c" + number),
+                new EngineSettings(CALL_TIMEOUT, Duration.ofSeconds(60), "c" + number, 0),
                 List.of(events::add)));
     }
 

@@ -18,8 +18,14 @@ public final class ClientOptions {
             "outage-limit",
             "60s",
             "How long a wait without a limit retries an unavailable store; 0 turns retries off.");
+    public static final Option<Integer> TOKEN_EPOCH = Option.number(
+            "token-epoch",
+            0,
+            0,
+            TokenEpochs.LAST,
+            "Raise it by one when the locks move to another store, so that tokens keep growing.");
 
-    public static final List<Option<?>> ALL = List.of(LEASE, CALL_TIMEOUT, LABEL, OUTAGE_LIMIT);
+    public static final List<Option<?>> ALL = List.of(LEASE, CALL_TIMEOUT, LABEL, OUTAGE_LIMIT, TOKEN_EPOCH);
 
     private ClientOptions() {}
 }

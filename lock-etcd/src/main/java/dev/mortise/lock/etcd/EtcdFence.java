@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.TokenEpochs;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
@@ -76,6 +77,7 @@ public final class EtcdFence {
         if (token <= 0) {
             throw new IllegalArgumentException("token must be positive: " + token);
         }
+        long revision = TokenEpochs.withoutEpoch(token);
         try {
             List<KeyValue> oldest = ClientWire.answer(
                             client.getKVClient()
@@ -89,11 +91,11 @@ public final class EtcdFence {
                                                     .build()),
                             Deadline.after(timeout))
                     .getKvs();
-            if (oldest.isEmpty() || oldest.get(0).getCreateRevision() != token) {
+            if (oldest.isEmpty() || oldest.get(0).getCreateRevision() != revision) {
                 return Optional.empty();
             }
             long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
-            return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(token)));
+            return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(revision)));
         } catch (StoreFailure e) {
             throw e.withoutEffect().toException(ClientWire.SHOWN, "look for the holder of " + keys);
         }

@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
@@ -217,6 +218,19 @@ class EtcdFenceTest {
             assertThatThrownBy(() -> backend.acquire(claim("closed", Duration.ofSeconds(30)), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("jetcd");
+        }
+    }
+
+    @Test
+    void tokenWithAnEpochFencesAsWell() throws Exception {
+        try (LockClient locks = LockClient.connect("etcd://127.0.0.1:" + server.port() + "?token-epoch=3")) {
+            Lease lease = locks.lock("epoch").acquire();
+            Cmp held = new EtcdFence(client).of("epoch", lease.token()).orElseThrow();
+            assertThat(client.getKVClient().txn().If(held).commit().get().isSucceeded())
+                    .isTrue();
+            lease.close();
+            assertThat(client.getKVClient().txn().If(held).commit().get().isSucceeded())
+                    .isFalse();
         }
     }
 }
