@@ -5,6 +5,7 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.ClientOptions;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
@@ -85,8 +86,8 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * The same, with more options than the URI has; for JDBC, with all of them. Every store knows {@code lease},
-     * {@code call-timeout} and {@code label} beside its own.
+     * The same, with more options than the URI has. Beside its own, every store takes {@code lease}, {@code
+     * call-timeout}, {@code label}, {@code outage-limit}, {@code token-epoch} and {@code password-file}.
      */
     public static LockClient connect(String uri, Map<String, String> options) {
         return builder(uri, options).build();
@@ -94,7 +95,11 @@ public final class LockClient implements AutoCloseable {
 
     /** A client still to be configured, for the store of this URI. */
     public static Builder builder(String uri, Map<String, String> options) {
-        return new Builder(StoreUri.parse(uri, options), null);
+        return builderFor(new StoreAddress(uri, options, Providers.find()));
+    }
+
+    static Builder builderFor(StoreAddress address) {
+        return new Builder(address, null);
     }
 
     /** A client still to be configured, for a backend that is open. The client closes it. */
@@ -151,12 +156,13 @@ public final class LockClient implements AutoCloseable {
         });
     }
 
-    /** Below one second, a lease is useful only with a call timeout that leaves time to retry a renewal. */
+    /** A renewal comes at a third of the lease, and should have time for a retry. */
     private static void requireRetries(Duration lease, Duration callTimeout) {
-        if (lease.toSeconds() < 1 && lease.dividedBy(4).compareTo(callTimeout) < 0) {
-            throw new IllegalArgumentException("lease " + lease + " is shorter than four call timeouts of "
-                    + callTimeout + "; use a lease of at least 1s, or set the option call-timeout to at most "
-                    + lease.dividedBy(4));
+        if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
+            throw new IllegalArgumentException(
+                    "lease " + lease + " is shorter than four call timeouts of " + callTimeout
+                            + ", so that a renewal could not be tried again; ask for a longer lease, or set the option call-timeout to at most "
+                            + lease.dividedBy(4));
         }
     }
 
@@ -169,7 +175,9 @@ public final class LockClient implements AutoCloseable {
             throw new IllegalArgumentException(
                     "lease " + asked + " is longer than " + engine.store() + " allows: " + g.longestLease());
         }
-        requireRetries(asked, callTimeout);
+        if (asked.toSeconds() < 1) {
+            requireRetries(asked, callTimeout);
+        }
         Duration lease = asked.compareTo(g.shortestLease()) < 0 ? g.shortestLease() : asked;
         long unit = Nanos.of(g.granularity());
         long units = (Nanos.of(lease) + unit - 1) / unit;
@@ -193,7 +201,7 @@ public final class LockClient implements AutoCloseable {
 
     /** What a client may be told before it connects. Not for several threads. */
     public static final class Builder {
-        private final @Nullable StoreUri uri;
+        private final @Nullable StoreAddress address;
         private final @Nullable LockBackend backend;
         private final List<LockListener> listeners = new ArrayList<>();
         private @Nullable Duration lease;
@@ -202,25 +210,18 @@ public final class LockClient implements AutoCloseable {
         private @Nullable String label;
         private int tokenEpoch;
         private @Nullable TimeSource time;
-        private @Nullable Providers providers;
 
-        private Builder(@Nullable StoreUri uri, @Nullable LockBackend backend) {
-            this.uri = uri;
+        private Builder(@Nullable StoreAddress address, @Nullable LockBackend backend) {
+            this.address = address;
             this.backend = backend;
-            if (uri != null) {
+            if (address != null) {
+                StoreUri uri = address.parsed();
                 lease = option(uri, ClientOptions.LEASE);
                 callTimeout = option(uri, ClientOptions.CALL_TIMEOUT);
                 label = option(uri, ClientOptions.LABEL);
                 tokenEpoch = uri.get(ClientOptions.TOKEN_EPOCH);
                 outageLimit = option(uri, ClientOptions.OUTAGE_LIMIT);
             }
-        }
-
-        /** Those found before, so that several stores are looked for in one place. */
-        @CanIgnoreReturnValue
-        Builder providers(Providers providers) {
-            this.providers = providers;
-            return this;
         }
 
         private static <T> @Nullable T option(StoreUri uri, Option<T> option) {
@@ -236,7 +237,7 @@ public final class LockClient implements AutoCloseable {
 
         /**
          * The longest that a call to the store may take, beyond the patience of an acquire; 3 s or a quarter of the
-         * lease, whichever is less, unless told. At most a quarter of any lease below one second.
+         * lease, whichever is less, unless told. At most a quarter of the client's lease.
          */
         @CanIgnoreReturnValue
         public Builder callTimeout(Duration callTimeout) {
@@ -313,9 +314,9 @@ public final class LockClient implements AutoCloseable {
             LockBackend opened = backend;
             String store;
             if (opened == null) {
-                StoreUri parsed = Objects.requireNonNull(uri);
+                StoreUri parsed = Objects.requireNonNull(address).withSecrets();
                 store = parsed.toString();
-                Providers found = providers == null ? Providers.find() : providers;
+                Providers found = address.providers();
                 BackendContext context = backendContext(time, callTimeout, outageLimit);
                 opened = open(() -> found.open(parsed, ClientOptions.ALL, context), callTimeout);
             } else {

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
@@ -9,6 +10,7 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -35,15 +37,15 @@ public final class LockStores implements AutoCloseable {
     /** One store: its declared strength, and its client once it is wanted. Guarded by the monitor of the whole. */
     private static final class Store {
         final String shown;
-        final String uri;
+        final @Nullable StoreAddress address;
         final Guarantees declared;
 
         @Nullable
         LockClient client;
 
-        Store(String shown, String uri, Guarantees declared, @Nullable LockClient client) {
+        Store(String shown, @Nullable StoreAddress address, Guarantees declared, @Nullable LockClient client) {
             this.shown = shown;
-            this.uri = uri;
+            this.address = address;
             this.declared = declared;
             this.client = client;
         }
@@ -58,10 +60,11 @@ public final class LockStores implements AutoCloseable {
         Providers providers = Providers.find();
         LockStores stores = new LockStores(providers);
         for (String uri : uris) {
-            StoreUri parsed = StoreUri.parse(uri, Map.of());
+            StoreAddress address = new StoreAddress(uri, Map.of(), providers);
+            StoreUri parsed = address.parsed();
             BackendProvider provider = providers.of(parsed.scheme());
             Guarantees declared = provider.schemes().get(parsed.scheme());
-            stores.stores.add(new Store(parsed.toString(), uri, java.util.Objects.requireNonNull(declared), null));
+            stores.stores.add(new Store(parsed.toString(), address, Objects.requireNonNull(declared), null));
         }
         return stores.requireSome();
     }
@@ -70,7 +73,7 @@ public final class LockStores implements AutoCloseable {
     public static LockStores of(LockClient... clients) {
         LockStores stores = new LockStores(Providers.find());
         for (LockClient client : clients) {
-            stores.stores.add(new Store(client.toString(), "", client.guarantees(), client));
+            stores.stores.add(new Store(client.toString(), null, client.guarantees(), client));
         }
         return stores.requireSome();
     }
@@ -105,8 +108,7 @@ public final class LockStores implements AutoCloseable {
         }
         LockClient client = weakest.client;
         if (client == null) {
-            client = LockClient.builder(weakest.uri, Map.of())
-                    .providers(providers)
+            client = LockClient.builderFor(Objects.requireNonNull(weakest.address))
                     .build();
         }
         Consistency found = client.guarantees().consistency();

@@ -129,7 +129,7 @@ class LockClientOptionsTest {
 
     @Test
     void anOptionGivenTwiceIsRefused() {
-        assertRefused("quorum://h?lease=30s", Map.of("lease", "30s"), "option lease is given twice");
+        assertRefused("quorum://h?lease=30s", Map.of("lease", "20s"), "option lease is given twice");
     }
 
     @Test
@@ -153,7 +153,7 @@ class LockClientOptionsTest {
     // durations
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "30", "-1s", "1.5s", "forever", "999999999999999999d"})
+    @ValueSource(strings = {"", "30", "-1s", "1,5s", "forever", "999999999999999999d"})
     void whatIsNoDurationIsRefusedBeforeTheStoreIsOpened(String text) {
         assertRefused("quorum://h", Map.of("lease", text), "option lease must be a duration");
         assertRefused("quorum://h", Map.of("call-timeout", text), "option call-timeout must be a duration");
@@ -187,10 +187,10 @@ class LockClientOptionsTest {
         assertThat(callTimeout("quorum://h?lease=8s&call-timeout=2s", Map.of())).isEqualTo(Duration.ofSeconds(2));
         try (LockClient client = builder().build()) {
             assertThatThrownBy(() ->
-                            client.lock("n").withLease(Duration.ofSeconds(12).minusNanos(1)))
+                            client.lock("n").withLease(Duration.ofSeconds(1).minusNanos(1)))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("four call timeouts");
-            assertThat(client.lock("n").withLease(Duration.ofSeconds(12))).isNotNull();
+            assertThat(client.lock("n").withLease(Duration.ofSeconds(1))).isNotNull();
         }
     }
 

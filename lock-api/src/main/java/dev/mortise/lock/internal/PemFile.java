@@ -2,12 +2,8 @@ package dev.mortise.lock.internal;
 
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
-import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.InvalidPathException;
-import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.PrivateKey;
@@ -44,11 +40,7 @@ final class PemFile {
         }
         this.option = option;
         this.file = file;
-        try {
-            text = Files.readString(Path.of(file), StandardCharsets.ISO_8859_1);
-        } catch (IOException | InvalidPathException e) {
-            throw invalid("that cannot be read (" + e.getClass().getSimpleName() + ")");
-        }
+        text = TextFile.read(option, file, StandardCharsets.ISO_8859_1);
     }
 
     /** At least one certificate, in file order. Text between the blocks is ignored. */
@@ -129,6 +121,6 @@ final class PemFile {
     }
 
     private IllegalArgumentException invalid(String what) {
-        return new IllegalArgumentException("option " + option + " names a file " + what + ": " + file);
+        return TextFile.invalid(option, what, file);
     }
 }

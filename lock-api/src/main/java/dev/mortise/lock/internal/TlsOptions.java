@@ -87,23 +87,31 @@ public final class TlsOptions {
     }
 
     private static TrustManagerFactory readTrust(String file) throws GeneralSecurityException, IOException {
-        KeyStore store = emptyKeyStore();
-        for (Certificate certificate : new PemFile(TRUST.name(), file).certificates()) {
-            store.setCertificateEntry("trusted-" + store.size(), certificate);
-        }
         TrustManagerFactory managers = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-        managers.init(store);
+        managers.init(trustStore(file));
         return managers;
     }
 
     private static KeyManagerFactory readIdentity(String file) throws GeneralSecurityException, IOException {
+        KeyManagerFactory managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+        managers.init(identityStore(file, new char[0]), new char[0]);
+        return managers;
+    }
+
+    public static KeyStore trustStore(String file) throws GeneralSecurityException, IOException {
+        KeyStore store = emptyKeyStore();
+        for (Certificate certificate : new PemFile(TRUST.name(), file).certificates()) {
+            store.setCertificateEntry("trusted-" + store.size(), certificate);
+        }
+        return store;
+    }
+
+    public static KeyStore identityStore(String file, char[] password) throws GeneralSecurityException, IOException {
         PemFile pem = new PemFile(IDENTITY.name(), file);
         Certificate[] chain = pem.certificates().toArray(Certificate[]::new);
         KeyStore store = emptyKeyStore();
-        store.setKeyEntry("own", pem.privateKey(chain[0]), new char[0], chain);
-        KeyManagerFactory managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-        managers.init(store, new char[0]);
-        return managers;
+        store.setKeyEntry("own", pem.privateKey(chain[0]), password, chain);
+        return store;
     }
 
     private static KeyStore emptyKeyStore() throws GeneralSecurityException, IOException {

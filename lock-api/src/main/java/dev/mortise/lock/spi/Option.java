@@ -1,10 +1,11 @@
 package dev.mortise.lock.spi;
 
+import dev.mortise.lock.internal.Durations;
+import dev.mortise.lock.internal.UriText;
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -14,7 +15,6 @@ import org.jspecify.annotations.Nullable;
  * {@code -o k=v} on the command line.
  */
 public final class Option<T> {
-    private static final Pattern DURATION = Pattern.compile("(\\d{1,18})(ms|s|m|h|d)");
 
     private interface Parser<T> {
         @Nullable
@@ -47,21 +47,31 @@ public final class Option<T> {
         return new Option<>(name, "secret", "", sentence, true, text -> text);
     }
 
-    /** One of these words. */
+    /** One of these words, in any case. */
     public static Option<String> choice(String name, String fallback, List<String> words, String sentence) {
         return new Option<>(
-                name, String.join("|", words), fallback, sentence, false, text -> words.contains(text) ? text : null);
-    }
-
-    /** {@code true} or {@code false}. */
-    public static Option<Boolean> flag(String name, boolean fallback, String sentence) {
-        return new Option<>(
                 name,
-                "true|false",
-                String.valueOf(fallback),
+                String.join("|", words),
+                fallback,
                 sentence,
                 false,
-                text -> text.equals("true") ? Boolean.TRUE : text.equals("false") ? Boolean.FALSE : null);
+                text -> words.contains(text)
+                        ? text
+                        : words.stream()
+                                .filter(text::equalsIgnoreCase)
+                                .findFirst()
+                                .orElse(null));
+    }
+
+    /** {@code true} or {@code false}; also yes, no, on, off, 1 and 0, in any case. */
+    public static Option<Boolean> flag(String name, boolean fallback, String sentence) {
+        return new Option<>(
+                name, "true|false", String.valueOf(fallback), sentence, false, text -> switch (text.toLowerCase(
+                        Locale.ROOT)) {
+                    case "true", "yes", "on", "1" -> Boolean.TRUE;
+                    case "false", "no", "off", "0" -> Boolean.FALSE;
+                    default -> null;
+                });
     }
 
     /** A whole number within these bounds. */
@@ -76,28 +86,9 @@ public final class Option<T> {
         });
     }
 
-    /** A length of time: a whole number and {@code ms}, {@code s}, {@code m}, {@code h} or {@code d}. */
+    /** A length of time, such as {@code 500ms}, {@code 1m30s}, {@code 1.5h}, {@code PT30S} or {@code 0}. */
     public static Option<Duration> duration(String name, String fallback, String sentence) {
-        return new Option<>(name, "duration", fallback, sentence, false, Option::duration);
-    }
-
-    private static @Nullable Duration duration(String text) {
-        Matcher m = DURATION.matcher(text);
-        if (!m.matches()) {
-            return null;
-        }
-        try {
-            long n = Long.parseLong(m.group(1));
-            return switch (m.group(2)) {
-                case "ms" -> Duration.ofMillis(n);
-                case "s" -> Duration.ofSeconds(n);
-                case "m" -> Duration.ofMinutes(n);
-                case "h" -> Duration.ofHours(n);
-                default -> Duration.ofDays(n);
-            };
-        } catch (ArithmeticException e) {
-            return null;
-        }
+        return new Option<>(name, "duration", fallback, sentence, false, Durations::parse);
     }
 
     public String name() {
@@ -126,7 +117,7 @@ public final class Option<T> {
      *     the text
      */
     public T parse(String text) {
-        T value = parser.parse(text);
+        T value = parser.parse(secret || type.equals("text") ? text : UriText.strip(text));
         if (value == null) {
             throw new IllegalArgumentException("option " + name + " must be "
                     + (type.equals("duration") ? "a duration such as 500ms, 30s or 5m" : type)

@@ -1,5 +1,6 @@
 package dev.mortise.lock.spi;
 
+import dev.mortise.lock.internal.UriText;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
@@ -93,7 +94,7 @@ public final class StoreUri {
      * @throws IllegalArgumentException if the URI cannot be read, or something is given twice; shows no secret
      */
     public static StoreUri parse(String uri, Map<String, String> more) {
-        Objects.requireNonNull(uri, "uri");
+        uri = UriText.strip(Objects.requireNonNull(uri, "uri"));
         int colon = uri.indexOf(':');
         String scheme = colon < 0 ? "" : uri.substring(0, colon).toLowerCase(Locale.ROOT);
         if (!SCHEME.matcher(scheme).matches()) {
@@ -112,7 +113,9 @@ public final class StoreUri {
             return new StoreUri("jdbc:" + database, user, password, List.of(), "", options, uri);
         }
         if (!uri.startsWith("//", colon + 1)) {
-            throw bad("'" + scheme + ":' must be followed by //");
+            // Before an @, the supposed scheme may be the start of a login.
+            throw bad((uri.contains("@") ? "the scheme" : "'" + scheme + ":'")
+                    + " must be followed by //, as in redis://host; a file is written jdbc:sqlite:file");
         }
         String rest = uri.substring(colon + 3);
         if (rest.indexOf('#') >= 0) {
@@ -142,15 +145,21 @@ public final class StoreUri {
         List<Host> hosts = hosts(authority.substring(at + 1));
         String tail = rest.substring(authorityEnd);
         int question = tail.indexOf('?');
-        String path = decode(question < 0 ? tail : tail.substring(0, question), "path");
+        String path = decode(UriText.strip(question < 0 ? tail : tail.substring(0, question)), "path");
         if (question >= 0 && question < tail.length() - 1) {
+            boolean afterSecret = false;
             for (String pair : tail.substring(question + 1).split("&", -1)) {
                 int equals = pair.indexOf('=');
                 if (equals <= 0 || pair.indexOf('=', equals + 1) >= 0) {
                     throw bad("options are written ?name=value&name=value, with = and & in a value as %3D and %26");
                 }
-                String name = decode(pair.substring(0, equals), "option's name");
-                String value = decode(pair.substring(equals + 1), "option " + Claim.printable(name));
+                String name = decode(UriText.strip(pair.substring(0, equals)), "option's name");
+                String written = pair.substring(equals + 1);
+                // After a password, the name may be its rest.
+                String value = decode(
+                        UriText.isSecret(name) ? written : UriText.strip(written),
+                        afterSecret ? "options" : "option " + Claim.printable(name));
+                afterSecret |= UriText.isSecret(name);
                 switch (name) {
                     case "user" -> user = once(user, value, name);
                     case "password" -> password = once(password, value, name);
@@ -166,7 +175,8 @@ public final class StoreUri {
         if (text.isEmpty()) {
             return hosts;
         }
-        for (String part : text.split(",", -1)) {
+        for (String written : text.split(",", -1)) {
+            String part = UriText.strip(written);
             int number = hosts.size() + 1;
             int bracket = part.indexOf(']');
             int colon = part.indexOf(':', Math.max(bracket, 0));

@@ -32,19 +32,25 @@ class OptionTest {
         "007s, PT7S",
         "0ms, PT0S",
         "0d, PT0S",
+        "0, PT0S",
+        "1.5s, PT1.5S",
+        "' 1 S ', PT1S",
+        "1m30s, PT90S",
+        "1h 5 min, PT65M",
+        "PT30S, PT30S",
+        "pt1m, PT1M",
         "999999999999999999s, PT277777777777777H46M39S",
         "999999999999999999ms, PT277777777777H46M39.999S",
         "106751991167300d, PT2562047788015200H"
     })
-    void aDurationIsAWholeNumberAndAUnit(String text, Duration duration) {
+    void aDurationIsReadInItsUsualSpellings(String text, Duration duration) {
         assertThat(LEASE.parse(text)).isEqualTo(duration);
     }
 
     @ParameterizedTest
     @ValueSource(
             strings = {
-                "", " ", "30", "s", "-1s", "+1s", "1.5s", "1 s", " 1s", "1s ", "1S", "1us", "1w", "1s1s", "1m30s",
-                "PT1S", "forever", "٣s", "1s\n"
+                "", " ", "30", "s", "-1s", "+1s", "1,5s", "1us", "1w", "1s1s", "1m30", "P1M", "PT-1S", "forever", "٣s"
             })
     void whatIsNoDurationIsRefusedWithTheOptionAnExampleAndTheText(String text) {
         assertThatThrownBy(() -> LEASE.parse(text))
@@ -88,7 +94,7 @@ class OptionTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", " ", "1 ", "1.0", "0x1", "one", "99999999999999999999", "-", "1e1"})
+    @ValueSource(strings = {"", " ", "1.0", "0x1", "one", "99999999999999999999", "-", "1e1"})
     void whatIsNoNumberIsRefusedWithTheOptionTheBoundsAndTheText(String text) {
         assertThatThrownBy(() -> COUNT.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
@@ -98,9 +104,9 @@ class OptionTest {
 
     @Test
     void aFlagIsTrueOrFalseAndNothingElse() {
-        assertThat(FLAG.parse("true")).isTrue();
-        assertThat(FLAG.parse("false")).isFalse();
-        for (String text : List.of("", "TRUE", "False", "yes", "no", "1", "0", "on", "true ")) {
+        assertThat(List.of("true", "TRUE ", "yes", "on", "1")).allMatch(FLAG::parse);
+        assertThat(List.of("false", "False", "no", "off", "0")).noneMatch(FLAG::parse);
+        for (String text : List.of("", "2", "maybe")) {
             assertThatThrownBy(() -> FLAG.parse(text))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessage("option flag must be true|false: " + text);
@@ -109,8 +115,8 @@ class OptionTest {
 
     @Test
     void aChoiceIsOneOfItsWords() {
-        assertThat(CHOICE.parse("safe")).isEqualTo("safe");
-        for (String text : List.of("", "Safe", "fast|safe", "slow")) {
+        assertThat(CHOICE.parse(" Safe")).isEqualTo("safe");
+        for (String text : List.of("", "fast|safe", "slow")) {
             assertThatThrownBy(() -> CHOICE.parse(text))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessage("option mode must be fast|safe: " + text);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import dev.mortise.lock.internal.UriText;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
@@ -50,11 +51,15 @@ class StoreUriTest {
         return out.toString();
     }
 
-    /** Only those characters encoded that have a meaning. */
+    /** Only those characters encoded that have a meaning, and white space. */
     private static String encodeSpecial(String text) {
         StringBuilder out = new StringBuilder();
         text.codePoints()
-                .forEach(c -> out.append(SPECIAL.indexOf(c) >= 0 ? String.format("%%%02X", c) : Character.toString(c)));
+                .forEach(c -> out.append(
+                        SPECIAL.indexOf(c) >= 0
+                                        || UriText.strip(Character.toString(c)).isEmpty()
+                                ? encodeAll(Character.toString(c), true)
+                                : Character.toString(c)));
         return out.toString();
     }
 
@@ -295,7 +300,7 @@ class StoreUriTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"0", "65536", "abc", "", "-1", "+1", "1 ", "99999999999999999999", "1x", "٣", "00000"})
+    @ValueSource(strings = {"0", "65536", "abc", "", "-1", "+1", "1 1", "99999999999999999999", "1x", "٣", "00000"})
     void aPortIsANumberFrom1To65535(String port) {
         assertRefused("etcd://h:" + port, "the port of host 1 is not a number from 1 to 65535");
         assertRefused("etcd://[::1]:" + port, "the port of host 1 is not a number from 1 to 65535");
@@ -431,7 +436,7 @@ class StoreUriTest {
                 "jdbc:h2:" + text,
                 "jdbc:h2://" + text + "@" + more)) {
             try {
-                assertThat(parse(uri).verbatim()).isEqualTo(uri);
+                assertThat(parse(uri).verbatim()).isEqualTo(UriText.strip(uri));
                 assertThat(parse(uri).toString()).isNotEmpty();
             } catch (IllegalArgumentException e) {
                 assertThat(e).hasNoCause().hasMessageStartingWith("uri cannot be read: ");

@@ -72,7 +72,7 @@ final class Drivers {
             String name = known.get(written.toLowerCase(Locale.ROOT));
             if (name == null) {
                 // It may be the rest of a password that has an & in it.
-                String shown = query.contains("password") ? "an option" : "option '" + written + "'";
+                String shown = query.matches("(?is).*(pass|pwd|secret|@).*") ? "an option" : "option '" + written + "'";
                 throw new IllegalArgumentException(shown + " in the JDBC URL is not known to the driver, which knows "
                         + known.values().stream().collect(Collectors.joining(", ")));
             }

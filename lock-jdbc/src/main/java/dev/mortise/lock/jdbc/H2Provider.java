@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -65,7 +66,15 @@ public final class H2Provider implements BackendProvider {
 
         Url(StoreUri uri) {
             store = uri.toString();
-            url = SCHEME + uri.verbatim().trim().substring(SCHEME.length());
+            String form = "jdbc:h2:tcp://host/database?option=value;SETTING=value";
+            UriText checked = JdbcUrls.checked(uri, form);
+            if (!checked.names().isEmpty()) {
+                // H2 would take it for a part of the database's name.
+                throw new IllegalArgumentException(
+                        "the JDBC URL has an unknown option after the ?; H2's own settings and the login follow a semicolon: "
+                                + form);
+            }
+            url = SCHEME + checked.text().substring(SCHEME.length());
             String upper = url.toUpperCase(Locale.ROOT);
             if (upper.startsWith("JDBC:H2:MEM:")) {
                 throw new IllegalArgumentException(
@@ -83,7 +92,8 @@ public final class H2Provider implements BackendProvider {
         }
 
         private void once(String upper, String name, String value) {
-            if (upper.replace(" ", "").contains(";" + name + "=")) {
+            if (upper.replace(" ", "").contains(";" + name + "=")
+                    && !(url + ";").contains(";" + name + "=" + value + ";")) {
                 throw new IllegalArgumentException(
                         name.toLowerCase(Locale.ROOT) + " is given twice: in the URL and as an option");
             }

@@ -6,7 +6,6 @@ import java.sql.Driver;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Properties;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
@@ -28,7 +27,8 @@ final class MariaDbUrl implements ServerDialect.Source {
     MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multi) {
         this.multi = multi;
         store = uri.toString();
-        String verbatim = uri.verbatim().trim();
+        String verbatim = JdbcUrls.checked(uri, "jdbc:mariadb://host:port/database?option=value")
+                .text();
         int question = verbatim.indexOf('?');
         url = PREFIX + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(PREFIX.length());
         query = question < 0 ? "" : verbatim.substring(question + 1);
@@ -123,8 +123,8 @@ final class MariaDbUrl implements ServerDialect.Source {
         Properties properties = new Properties();
         Map<String, String> given = Drivers.options(driver, PREFIX + "//host/database", query);
         given.forEach(properties::setProperty);
-        once(given, properties, "user", user);
-        once(given, properties, "password", password);
+        JdbcUrls.setLogin(properties, "user", user);
+        JdbcUrls.setLogin(properties, "password", password);
         String millis = String.valueOf(Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
         // For a connection that is given up while it is made; then each call has its own.
         properties.setProperty("connectTimeout", millis);
@@ -142,14 +142,5 @@ final class MariaDbUrl implements ServerDialect.Source {
         properties.setProperty("allowLocalInfile", "false");
         properties.setProperty("dumpQueriesOnException", "false");
         return properties;
-    }
-
-    private static void once(Map<String, String> given, Properties properties, String name, @Nullable String value) {
-        if (value != null) {
-            if (given.containsKey(name)) {
-                throw new IllegalArgumentException(name + " is given twice: in the URL and as an option");
-            }
-            properties.setProperty(name, Objects.requireNonNull(value));
-        }
     }
 }

@@ -27,7 +27,8 @@ final class PostgresUrl implements ServerDialect.Source {
 
     PostgresUrl(StoreUri uri, Duration callTimeout) {
         store = uri.toString();
-        String verbatim = uri.verbatim().trim();
+        String verbatim = JdbcUrls.checked(uri, "jdbc:postgresql://host:port/database?option=value")
+                .text();
         int question = verbatim.indexOf('?');
         url = PREFIX + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(PREFIX.length());
         query = question < 0 ? "" : verbatim.substring(question + 1);
@@ -146,15 +147,9 @@ final class PostgresUrl implements ServerDialect.Source {
     private Properties properties(Driver driver) throws SQLException {
         Properties properties = new Properties();
         Map<String, String> given = Drivers.options(driver, PREFIX + "//host/database", query);
-        given.forEach((name, value) -> properties.setProperty(name, URLDecoder.decode(value, StandardCharsets.UTF_8)));
-        if (user != null) {
-            once(given, "user");
-            properties.setProperty("user", user);
-        }
-        if (password != null) {
-            once(given, "password");
-            properties.setProperty("password", password);
-        }
+        given.forEach((name, value) -> properties.setProperty(name, decode(name, value)));
+        JdbcUrls.setLogin(properties, "user", user);
+        JdbcUrls.setLogin(properties, "password", password);
         properties.putIfAbsent("ApplicationName", "mortise");
         properties.putIfAbsent("tcpKeepAlive", "true");
         // A request of the largest size goes into the system's buffer at once, also when the server reads nothing: a
@@ -177,9 +172,12 @@ final class PostgresUrl implements ServerDialect.Source {
         return properties;
     }
 
-    private static void once(Map<String, String> given, String name) {
-        if (given.containsKey(name)) {
-            throw new IllegalArgumentException(name + " is given twice: in the URL and as an option");
+    private static String decode(String name, String value) {
+        try {
+            return URLDecoder.decode(value, StandardCharsets.UTF_8);
+        } catch (IllegalArgumentException e) {
+            // Without the cause, which quotes the value.
+            throw new IllegalArgumentException("in option '" + name + "' of the JDBC URL, % must be written %25");
         }
     }
 }

@@ -74,6 +74,7 @@ public final class RedisProvider implements BackendProvider {
         }
         boolean sentinel = uri.scheme().equals(SENTINEL);
         boolean cluster = uri.scheme().equals(CLUSTER);
+        requireAllUsed(uri);
         String prefix = StoredLayout.requirePrefix(uri.get(PREFIX));
         int replicas = uri.get(REPLICAS);
         List<HostAndPort> hosts = hosts(uri, sentinel ? 26379 : 6379, sentinel || cluster);
@@ -102,6 +103,21 @@ public final class RedisProvider implements BackendProvider {
         Connections servers = new Connections(layout, dialer, context.callTimeout());
         return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)
                 .probed(new Probe(uri.toString(), replicas, cluster));
+    }
+
+    private static void requireAllUsed(StoreUri uri) {
+        boolean user = !uri.get(SENTINEL_USER).isEmpty();
+        boolean password = !uri.get(SENTINEL_PASSWORD).isEmpty();
+        if ((user || password) && !uri.scheme().equals(SENTINEL)) {
+            throw new IllegalArgumentException(
+                    "options sentinel-user and sentinel-password are for redis+sentinel only; use user and password");
+        }
+        if (user && !password) {
+            throw new IllegalArgumentException("sentinel-user is given without sentinel-password");
+        }
+        if (uri.scheme().equals(SECURE) && uri.options().containsKey(TLS.name()) && !uri.get(TLS)) {
+            throw new IllegalArgumentException("rediss always uses TLS; remove tls=false, or use redis://");
+        }
     }
 
     private static List<HostAndPort> hosts(StoreUri uri, int port, boolean several) {

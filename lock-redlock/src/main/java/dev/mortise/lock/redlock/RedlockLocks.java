@@ -1,8 +1,10 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -95,7 +97,7 @@ public final class RedlockLocks {
      * @throws dev.mortise.lock.LockStoreException if fewer than a majority of the servers answer, or they differ
      */
     public static List<String> initialise(String uri, Map<String, String> options) {
-        StoreUri parsed = StoreUri.parse(uri, options);
+        StoreUri parsed = new StoreAddress(uri, options, Providers.find()).withSecrets();
         for (String name : parsed.options().keySet()) {
             if (Opening.OPTIONS.stream().noneMatch(o -> o.name().equals(name))) {
                 throw new IllegalArgumentException("unknown option " + Claim.printable(name));

@@ -6,6 +6,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.UriText;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -138,6 +139,7 @@ class ClientProcess {
                 options.put(text.substring(0, equals), text.substring(equals + 1));
             }
         }
+        UriText.of(uri).get("call-timeout").ifPresent(given -> options.put("call-timeout", given));
         Path path = Path.of(arguments[2]);
         String type = arguments[3];
         try (FileChannel opened = FileChannel.open(path, StandardOpenOption.CREATE, StandardOpenOption.APPEND);

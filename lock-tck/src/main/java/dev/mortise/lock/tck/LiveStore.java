@@ -2,6 +2,7 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -61,7 +62,7 @@ final class LiveStore implements Store {
         this.uri = uri;
         this.options = Map.copyOf(options);
         this.prefix = prefix;
-        parsed = StoreUri.parse(uri, options);
+        parsed = new StoreAddress(uri, options, providers).withSecrets();
         providers.of(parsed.scheme());
     }
 

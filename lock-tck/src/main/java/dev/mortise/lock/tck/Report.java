@@ -3,10 +3,11 @@ package dev.mortise.lock.tck;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.samskivert.mustache.Mustache;
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreEvent;
-import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.Findings.Shown;
 import dev.mortise.lock.tck.RuleResult.Evidence;
 import dev.mortise.lock.tck.RuleResult.Status;
@@ -80,7 +81,9 @@ final class Report {
         overview = Overview.of(outcome);
         secret = outcome.store()
                 .uri()
-                .flatMap(uri -> StoreUri.parse(uri, outcome.store().options()).password())
+                .flatMap(uri -> new StoreAddress(uri, outcome.store().options(), Providers.find())
+                        .parsed()
+                        .password())
                 .filter(password -> password.length() >= 4)
                 .orElse(null);
     }

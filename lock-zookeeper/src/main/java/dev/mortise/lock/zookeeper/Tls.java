@@ -5,11 +5,15 @@ import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.File;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.util.Optional;
+import java.util.UUID;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import org.apache.zookeeper.client.ZKClientConfig;
@@ -39,42 +43,67 @@ final class Tls {
         String trust = uri.get(TlsOptions.TRUST);
         String identity = uri.get(TlsOptions.IDENTITY);
         if (!trust.isEmpty()) {
-            require(
+            set(
+                    config,
+                    TRUST,
+                    trust,
                     () -> PemReader.loadTrustStore(new File(trust)),
-                    uri,
-                    "option trust: ZooKeeper needs PEM certificates (openssl x509 -outform pem): " + trust);
-            set(config, TRUST, trust);
+                    password -> TlsOptions.trustStore(trust));
         }
         if (!identity.isEmpty()) {
             File file = new File(identity);
-            require(
+            set(
+                    config,
+                    IDENTITY,
+                    identity,
                     () -> PemReader.loadKeyStore(file, file, Optional.empty()),
-                    uri,
-                    "option identity: ZooKeeper needs a PKCS #8 key (openssl pkcs8 -topk8 -nocrypt): " + identity);
-            set(config, IDENTITY, identity);
+                    password -> TlsOptions.identityStore(identity, password));
         }
     }
 
-    private static void set(ZKClientConfig config, String property, String file) {
-        config.setProperty(property + ".location", file);
-        config.setProperty(property + ".type", "PEM");
+    /**
+     * ZooKeeper takes only paths, and reads fewer formats than we do. It gets any other file as a temporary key store,
+     * which only this user can read and whose random password stays in memory.
+     */
+    private static void set(ZKClientConfig config, String property, String file, Pem direct, Converter converter) {
+        if (isReadable(direct)) {
+            config.setProperty(property + ".location", file);
+            config.setProperty(property + ".type", "PEM");
+            return;
+        }
+        String password = UUID.randomUUID().toString();
+        try {
+            KeyStore store = converter.read(password.toCharArray());
+            Path copy = Files.createTempFile("mortise-zookeeper", ".keystore");
+            copy.toFile().deleteOnExit();
+            try (OutputStream out = Files.newOutputStream(copy)) {
+                store.store(out, password.toCharArray());
+            }
+            config.setProperty(property + ".location", copy.toString());
+            config.setProperty(property + ".type", store.getType());
+            config.setProperty(property + ".password", password);
+        } catch (IOException | GeneralSecurityException e) {
+            throw new IllegalArgumentException(
+                    file + " cannot be converted for ZooKeeper (" + e
+                            + "); save it as ASCII PEM, with any key in PKCS #8",
+                    e);
+        }
     }
 
     private interface Pem {
         KeyStore read() throws IOException, GeneralSecurityException;
     }
 
-    /** ZooKeeper's parser decides what is usable, because it reads fewer formats than ours. Ours explains a refusal. */
-    private static void require(Pem pem, StoreUri uri, String unsupportedFormat) {
+    private interface Converter {
+        KeyStore read(char[] password) throws IOException, GeneralSecurityException;
+    }
+
+    private static boolean isReadable(Pem pem) {
         try {
-            if (pem.read().size() > 0) {
-                return;
-            }
+            return pem.read().size() > 0;
         } catch (IOException | GeneralSecurityException | RuntimeException e) {
-            // The message may quote the key.
+            return false; // The message may quote the key.
         }
-        TlsOptions.read(uri, true, "tls=true");
-        throw new IllegalArgumentException(unsupportedFormat);
     }
 
     /**

@@ -16,6 +16,7 @@ import dev.mortise.lock.spi.LockBackend;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,6 +30,8 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
 @Slow("TLS configuration")
@@ -180,6 +183,29 @@ class ZooKeeperTlsTest {
                 certificates.both("client").toString())) {
             locks(backend);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"UTF-8", "UTF-16LE"})
+    void filesSavedOnWindowsWork(String encoding) throws Exception {
+        try (LockBackend backend = open(
+                "localhost:" + strictPort,
+                "tls",
+                "true",
+                "trust",
+                onWindows(certificates.pem("ca"), encoding),
+                "identity",
+                onWindows(certificates.both("client"), encoding))) {
+            locks(backend);
+        }
+    }
+
+    private static String onWindows(Path file, String encoding) throws IOException {
+        return Files.writeString(
+                        Path.of(file + encoding),
+                        "\ufeff" + Files.readString(file).replace("\n", "\r\n"),
+                        Charset.forName(encoding))
+                .toString();
     }
 
     @Test

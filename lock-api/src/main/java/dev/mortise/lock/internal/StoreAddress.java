@@ -1,0 +1,209 @@
+package dev.mortise.lock.internal;
+
+import dev.mortise.lock.spi.BackendProvider;
+import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.spi.Providers;
+import dev.mortise.lock.spi.StoreUri;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+
+/**
+ * Turns a URI and options, as a user gives them, into the {@link StoreUri} that a provider expects. It resolves other
+ * spellings of a scheme, takes our options out of a JDBC URL, and reads password files. What a provider declares
+ * itself always takes precedence.
+ */
+public final class StoreAddress {
+    private static final String FILE = "-file";
+    private static final Set<String> LOGIN = Set.of("user", "password");
+
+    /** Other drivers have URLs of their own syntax, which stay untouched. */
+    private static final Set<String> OWN_JDBC = Set.of("jdbc:sqlite", "jdbc:h2", "jdbc:postgresql", "jdbc:mariadb");
+
+    private static final Map<String, String> ALIASES = Map.of(
+            "zk",
+            "zookeeper",
+            "valkey",
+            "redis",
+            "valkeys",
+            "rediss",
+            "valkey+sentinel",
+            "redis+sentinel",
+            "valkey+cluster",
+            "redis+cluster",
+            "postgres",
+            "jdbc:postgresql",
+            "postgresql",
+            "jdbc:postgresql",
+            "jdbc:postgres",
+            "jdbc:postgresql",
+            "mariadb",
+            "jdbc:mariadb");
+
+    private final Providers providers;
+    private final String text;
+    private final Map<String, String> options;
+
+    /** The secret options that may be given as a file. */
+    private final Set<String> secrets = new TreeSet<>();
+
+    private final StoreUri parsed;
+
+    /**
+     * Does no I/O.
+     *
+     * @throws IllegalArgumentException if the URI cannot be read; the message shows no secret
+     */
+    public StoreAddress(String uri, Map<String, String> more, Providers providers) {
+        this.providers = providers;
+        options = new TreeMap<>(more);
+        UriText given = UriText.of(uri);
+        String scheme = provider(given.scheme()).isPresent()
+                ? given.scheme()
+                : ALIASES.getOrDefault(given.scheme(), given.scheme());
+        Optional<BackendProvider> provider = provider(scheme);
+        Set<String> known = knownOptions(provider.map(BackendProvider::options).orElse(List.of()));
+        if (OWN_JDBC.contains(scheme)) {
+            requireSeparators(given, known);
+            text = liftOptions(toJdbc(given, scheme), known).text();
+        } else if (scheme.startsWith("jdbc:")) {
+            text = uri;
+        } else {
+            requireSeparators(given, known);
+            if (provider.isPresent()) {
+                requireKnownAfterSecret(given, known);
+            }
+            text = scheme.equals(given.scheme())
+                    ? uri
+                    : withScheme(given, scheme).text();
+        }
+        dropRepeated(StoreUri.parse(text, Map.of()));
+        parsed = StoreUri.parse(text, options);
+    }
+
+    public Providers providers() {
+        return providers;
+    }
+
+    /** The store, without the secrets that are in files. */
+    public StoreUri parsed() {
+        return parsed;
+    }
+
+    /** The store, with each password file replaced by its content. */
+    public StoreUri withSecrets() {
+        String rest = text;
+        Map<String, String> all = new TreeMap<>(options);
+        for (String secret : secrets) {
+            String option = secret + FILE;
+            String file = parsed.options().get(option);
+            if (file == null) {
+                continue;
+            }
+            if (secret.equals("password")
+                    ? parsed.password().isPresent()
+                    : parsed.options().containsKey(secret)) {
+                throw new IllegalArgumentException("both " + secret + " and " + option + " are given; remove one");
+            }
+            all.remove(option);
+            all.put(secret, TextFile.readSecret(option, file));
+            rest = UriText.of(rest).without(option::equals).text();
+        }
+        return StoreUri.parse(rest, all);
+    }
+
+    private Optional<BackendProvider> provider(String scheme) {
+        return providers.loaded().stream()
+                .filter(each -> each.schemes().containsKey(scheme))
+                .findFirst();
+    }
+
+    private Set<String> knownOptions(List<Option<?>> declared) {
+        Set<String> known = new TreeSet<>(LOGIN);
+        ClientOptions.ALL.forEach(option -> known.add(option.name()));
+        secrets.add("password");
+        for (Option<?> option : declared) {
+            known.add(option.name());
+            if (option.type().equals("secret")) {
+                secrets.add(option.name());
+            }
+        }
+        secrets.removeIf(secret -> known.contains(secret + FILE));
+        secrets.forEach(secret -> known.add(secret + FILE));
+        return known;
+    }
+
+    /** A program may repeat the store's options that an inherited {@code MORTISE_STORE} already has. */
+    private void dropRepeated(StoreUri alone) {
+        alone.options().forEach(options::remove);
+        alone.user().ifPresent(user -> options.remove("user", user));
+        alone.password().ifPresent(password -> options.remove("password", password));
+    }
+
+    /** An option behind a wrong separator would become part of the path, and so name another store. */
+    private static void requireSeparators(UriText uri, Set<String> known) {
+        uri.requireSecretsInPlace();
+        String base = uri.baseWithoutPassword();
+        for (String name : known) {
+            if (base.contains(";" + name + "=")
+                    || base.contains("&" + name + "=")
+                    || uri.settings().contains("?" + name + "=")) {
+                throw UriText.invalid("option " + name
+                        + " follows a wrong separator; write ?name=value&name=value directly after the path");
+            }
+        }
+    }
+
+    /** The usual error would name the option, which may be the rest of a password. */
+    private static void requireKnownAfterSecret(UriText uri, Set<String> known) {
+        if (!uri.names().stream()
+                .dropWhile(name -> !UriText.isSecret(name))
+                .skip(1)
+                .allMatch(known::contains)) {
+            throw UriText.invalid("an unknown option follows a password, in which & must be written %26; known: "
+                    + String.join(", ", known));
+        }
+    }
+
+    private static UriText withScheme(UriText uri, String scheme) {
+        return uri.withBase(scheme + uri.base().substring(uri.scheme().length()));
+    }
+
+    /** Converts {@code postgres://user:password@host/database}, whose login a driver does not take in that place. */
+    private UriText toJdbc(UriText uri, String scheme) {
+        if (uri.scheme().startsWith("jdbc:")) {
+            return withScheme(uri, scheme);
+        }
+        if (!uri.base().contains("@") && uri.names().stream().anyMatch(name -> name.contains("@"))) {
+            throw UriText.invalid("in a password, the character ? must be written %3F");
+        }
+        StoreUri address = StoreUri.parse(uri.base(), Map.of());
+        address.user().ifPresent(user -> add("user", user));
+        address.password().ifPresent(password -> add("password", password));
+        LOGIN.forEach(name -> uri.get(name).ifPresent(value -> add(name, value)));
+        String hosts = address.hosts().stream().map(StoreUri.Host::toString).collect(Collectors.joining(","));
+        int path = uri.base().indexOf('/', uri.scheme().length() + "://".length());
+        return uri.without(LOGIN::contains)
+                .withBase(scheme + "://" + hosts + (path < 0 ? "/" : uri.base().substring(path)));
+    }
+
+    /** The login stays in the URL, because each driver decodes it in its own way. */
+    private UriText liftOptions(UriText url, Set<String> known) {
+        List<String> ours = url.names().stream()
+                .filter(name -> known.contains(name) && !LOGIN.contains(name))
+                .toList();
+        ours.forEach(name -> add(name, url.get(name).orElseThrow()));
+        return url.without(ours::contains);
+    }
+
+    private void add(String name, String value) {
+        String before = options.putIfAbsent(name, value);
+        if (before != null && !before.equals(value)) {
+            throw UriText.invalid("option " + name + " is given twice");
+        }
+    }
+}

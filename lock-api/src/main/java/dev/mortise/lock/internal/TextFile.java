@@ -1,0 +1,76 @@
+package dev.mortise.lock.internal;
+
+import dev.mortise.lock.spi.Claim;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
+import java.util.List;
+
+/**
+ * Reads a small configuration file as editors and shells save it: UTF-8 or UTF-16, with or without a byte order mark.
+ */
+final class TextFile {
+    private static final int MAX_BYTES = 4 << 20;
+
+    private TextFile() {}
+
+    /**
+     * Errors name the option and the file, but never the content.
+     *
+     * @param otherwise the encoding of a file that is not UTF-16
+     */
+    static String read(String option, String file, Charset otherwise) {
+        try (InputStream in = Files.newInputStream(Path.of(UriText.strip(file)))) {
+            byte[] bytes = in.readNBytes(MAX_BYTES + 1);
+            if (bytes.length > MAX_BYTES) {
+                throw invalid(option, "of more than 4 MiB", file);
+            }
+            String text = encoding(bytes, otherwise)
+                    .newDecoder()
+                    .decode(ByteBuffer.wrap(bytes))
+                    .toString();
+            return text.startsWith("\ufeff") ? text.substring(1) : text;
+        } catch (CharacterCodingException e) {
+            throw invalid(option, "in an unknown encoding (save it as UTF-8)", file);
+        } catch (IOException | InvalidPathException e) {
+            throw invalid(option, "that cannot be read (" + e.getClass().getSimpleName() + ")", file);
+        }
+    }
+
+    /** The file's only line. Spaces are kept, because a password may have them. */
+    static String readSecret(String option, String file) {
+        List<String> lines = read(option, file, StandardCharsets.UTF_8)
+                .lines()
+                .filter(line -> !line.isBlank())
+                .toList();
+        if (lines.size() != 1) {
+            throw invalid(
+                    option,
+                    (lines.isEmpty() ? "that is empty" : "with several lines") + " (it must hold the password alone)",
+                    file);
+        }
+        return lines.get(0);
+    }
+
+    private static Charset encoding(byte[] bytes, Charset otherwise) {
+        if (bytes.length < 2) {
+            return otherwise;
+        }
+        char first = ByteBuffer.wrap(bytes).getChar();
+        if (first == 0xfeff || bytes[0] == 0) {
+            return StandardCharsets.UTF_16BE;
+        }
+        return first == 0xfffe || bytes[1] == 0 ? StandardCharsets.UTF_16LE : otherwise;
+    }
+
+    static IllegalArgumentException invalid(String option, String what, String file) {
+        return new IllegalArgumentException(
+                "option " + option + " names a file " + what + ": " + Claim.printable(file));
+    }
+}

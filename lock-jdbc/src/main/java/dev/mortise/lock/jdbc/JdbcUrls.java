@@ -1,0 +1,47 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.internal.UriText;
+import dev.mortise.lock.spi.StoreUri;
+import java.util.List;
+import java.util.Properties;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Checks a JDBC URL before its driver sees it, because drivers quote a malformed URL in errors and logs. */
+final class JdbcUrls {
+    private static final Pattern HOSTS = Pattern.compile("(?i)^(jdbc:\\w+(?::tcp|:ssl)?://)([^/]*)");
+    private static final Pattern HOST = Pattern.compile("(\\[[^]]*]|[^:@;&=]*)(:\\d{1,5})?|address=\\(.*");
+
+    private JdbcUrls() {}
+
+    /** Returns the URL without white space around its hosts. {@code form} shows the right spelling in errors. */
+    static UriText checked(StoreUri uri, String form) {
+        UriText url = UriText.of(uri.verbatim());
+        url.requireSecretsInPlace();
+        if (url.base().matches("(?s).*;.*=.*")) {
+            throw new IllegalArgumentException("the JDBC URL has an option after a semicolon; it is written " + form);
+        }
+        Matcher authority = HOSTS.matcher(url.base());
+        if (!authority.find()) {
+            return url;
+        }
+        List<String> hosts =
+                Stream.of(authority.group(2).split(",", -1)).map(UriText::strip).toList();
+        if (!hosts.stream().allMatch(HOST.asMatchPredicate())) {
+            throw new IllegalArgumentException("the JDBC URL cannot be read at a host or port; it is written " + form
+                    + ", with a login in the options user and password");
+        }
+        return url.withBase(
+                authority.group(1) + String.join(",", hosts) + url.base().substring(authority.end()));
+    }
+
+    /** Sets {@code user} or {@code password}, unless the URL gives another value. */
+    static void setLogin(Properties properties, String name, @Nullable String value) {
+        Object inUrl = value == null ? null : properties.setProperty(name, value);
+        if (inUrl != null && !inUrl.equals(value)) {
+            throw new IllegalArgumentException(name + " is given twice: in the URL and as an option");
+        }
+    }
+}
