@@ -15,7 +15,7 @@ import java.util.List;
 /**
  * Reads a small configuration file as editors and shells save it: UTF-8 or UTF-16, with or without a byte order mark.
  */
-final class TextFile {
+public final class TextFile {
     private static final int MAX_BYTES = 4 << 20;
 
     private TextFile() {}
@@ -44,7 +44,7 @@ final class TextFile {
     }
 
     /** The file's only line. Spaces are kept, because a password may have them. */
-    static String readSecret(String option, String file) {
+    public static String readSecret(String option, String file) {
         List<String> lines = read(option, file, StandardCharsets.UTF_8)
                 .lines()
                 .filter(line -> !line.isBlank())

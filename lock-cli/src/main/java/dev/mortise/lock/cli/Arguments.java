@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * The arguments as bytes. The JVM decodes them by the locale and puts a question mark for what does not fit: in the
@@ -32,6 +33,12 @@ final class Arguments {
 
     static Arguments of(String[] decoded, byte[][] raw) {
         return new Arguments(decoded, raw);
+    }
+
+    /** The command that runs this line in the user's shell, as {@code flock -c} does. */
+    static Arguments forShell(String line) throws Failure {
+        return new Arguments(
+                new String[] {Objects.requireNonNullElse(Environment.variable("SHELL"), "/bin/sh"), "-c", line}, NONE);
     }
 
     private static boolean isPlain(String[] arguments) {

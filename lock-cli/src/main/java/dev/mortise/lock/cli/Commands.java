@@ -1,6 +1,7 @@
 package dev.mortise.lock.cli;
 
 import java.util.List;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
@@ -35,11 +36,17 @@ final class Commands {
                 .addPositional(name())
                 .addOption(store())
                 .addOption(option())
+                .addOption(passwordFile())
                 .addOption(value(
                         "DURATION",
-                        "How long to wait for the lock; 0 tries once. For ever unless given.",
+                        "How long to wait for the lock; a number means seconds, and 0 tries once. For ever unless given.",
                         "-w",
-                        "--wait"))
+                        "--wait",
+                        "--timeout"))
+                .addOption(flag("Do not wait: the same as --wait 0.", "-n", "--nb", "--nonblock"))
+                .addOption(flag("Take an exclusive lock, which is the default.", "-x", "-e", "--exclusive"))
+                .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
+                .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
                 .addOption(value(
                         "DURATION", "What the store grants at a time; renewed at a third. Default 30s.", "--lease"))
                 .addOption(
@@ -65,6 +72,7 @@ final class Commands {
                 .addPositional(name())
                 .addOption(store())
                 .addOption(option())
+                .addOption(passwordFile())
                 .addOption(help())
                 .usageMessage(usage("Tells who holds the lock NAME: for people, not for decisions."));
     }
@@ -88,6 +96,7 @@ final class Commands {
                                 "The store. Default MORTISE_STORE. For your own backend, list its jars in CLASSPATH.")
                         .build())
                 .addOption(option())
+                .addOption(passwordFile())
                 .addOption(value("DIR", "Where report.html and report.json go. Default mortise-tck.", "--report"))
                 .addOption(value("TEXT", "What all names begin with. Default tck- and something random.", "--prefix"))
                 .addOption(value("N", "The first seed of what is generated. Default 1.", "--seed"))
@@ -129,6 +138,7 @@ final class Commands {
                         .description("The servers: redlock://HOST:PORT,HOST:PORT,HOST:PORT")
                         .build())
                 .addOption(option())
+                .addOption(passwordFile())
                 .addOption(help())
                 .usageMessage(
                         usage("For operators of Redlock: lets servers vote at once that are new or have lost their"
@@ -174,6 +184,14 @@ final class Commands {
                 .build();
     }
 
+    private static OptionSpec passwordFile() {
+        return value("FILE", "A file with the store's password. Default MORTISE_PASSWORD_FILE.", "--password-file");
+    }
+
+    private static OptionSpec flag(String description, String... names) {
+        return OptionSpec.builder(names).description(description).build();
+    }
+
     private static OptionSpec value(String label, String description, String... names) {
         return OptionSpec.builder(names)
                 .type(String.class)
@@ -210,13 +228,20 @@ final class Commands {
         }
         if (e instanceof CommandLine.OverwrittenOptionException overwritten
                 && overwritten.getOverwritten() instanceof OptionSpec option) {
-            return "the option " + option.longestName() + " is given twice" + see;
+            return "the option " + longName(option) + " is given twice" + see;
         }
         if (e instanceof CommandLine.MissingParameterException missing
                 && !missing.getMissing().isEmpty()
                 && missing.getMissing().get(0) instanceof OptionSpec option) {
-            return "the option " + option.longestName() + " needs a value" + see;
+            return "the option " + longName(option) + " needs a value" + see;
         }
         return "the arguments cannot be read" + see;
+    }
+
+    private static String longName(OptionSpec option) {
+        return Stream.of(option.names())
+                .filter(name -> name.startsWith("--"))
+                .findFirst()
+                .orElseThrow();
     }
 }

@@ -75,7 +75,7 @@ final class FenceSpace implements AutoCloseable {
                     "--fence must be the JDBC URL of a database in which JdbcFence works: jdbc:postgresql:, jdbc:mariadb:,"
                             + " jdbc:h2: or jdbc:sqlite:");
         }
-        if (url.toLowerCase(Locale.ROOT).contains("password")) {
+        if (url.matches("(?is).*(password|pwd=|//[^/?]*:[^/]*@).*")) {
             throw new Failure(
                     Failure.USAGE,
                     "the URL of --fence has a password, which all users of this machine can see; put it into"

@@ -3,7 +3,10 @@ package dev.mortise.lock.cli;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.logging.Handler;
+import java.util.logging.Level;
 import java.util.logging.LogManager;
+import java.util.logging.Logger;
 
 /**
  * What stores log, on standard error as the rest: one line each, and only what somebody has to know. Left alone, the JVM prints
@@ -37,5 +40,14 @@ public final class Logging {
 
     static boolean isInstalled() {
         return Logging.class.getName().equals(System.getProperty("java.util.logging.config.class"));
+    }
+
+    /** Does nothing if the user has configured logging. */
+    static void silence() {
+        if (isInstalled()) {
+            for (Handler console : Logger.getLogger("").getHandlers()) {
+                console.setLevel(Level.OFF);
+            }
+        }
     }
 }

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ClientOptions;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -12,7 +13,6 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.PrintStream;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
@@ -24,8 +24,6 @@ import picocli.CommandLine.ParseResult;
 
 /** The program {@code mortise}. */
 final class Main {
-    private static final Option<Duration> WAIT = Option.duration("--wait", "", "");
-    private static final Option<Duration> LEASE = Option.duration("--lease", "30s", "");
 
     private Main() {}
 
@@ -68,8 +66,15 @@ final class Main {
         ParseResult parsed;
         try {
             parsed = line.parseArgs(arguments.texts(0, end));
+            ParseResult sub = parsed.subcommand();
+            if (sub != null && !sub.unmatched().isEmpty()) {
+                // Picocli accepts extra words beside -h, but in "run NAME df -h" that option is the command's.
+                throw new CommandLine.UnmatchedArgumentException(
+                        sub.commandSpec().commandLine(), sub.unmatched());
+            }
         } catch (CommandLine.ParameterException e) {
-            throw new Failure(Failure.USAGE, Commands.explain(e), e);
+            // Without the cause, which quotes the arguments.
+            throw new Failure(Failure.USAGE, Commands.explain(e));
         }
         if (parsed.isUsageHelpRequested()
                 || (parsed.hasSubcommand() && parsed.subcommand().isUsageHelpRequested())) {
@@ -86,61 +91,17 @@ final class Main {
             throw new Failure(Failure.USAGE, "say what to do: run, status, stores, tck or init; see mortise --help");
         }
         ParseResult command = parsed.subcommand();
-        return switch (command.commandSpec().name()) {
-            case "run" -> run(command, arguments, dashes);
+        String verb = command.commandSpec().name();
+        if (end + 1 < arguments.count() && !verb.equals("run") && !verb.equals("status")) {
+            throw new Failure(Failure.USAGE, "mortise " + verb + " takes nothing after --; remove the dashes");
+        }
+        return switch (verb) {
+            case "run" -> RunOptions.read(command, arguments, dashes).call();
             case "status" -> status(command, arguments, dashes);
             case "init" -> init(command);
             case "tck" -> tck(command);
             default -> stores();
         };
-    }
-
-    private int run(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
-        String name = parsed.matchedPositionalValue(0, null);
-        int command = dashes + 1;
-        if (name == null && dashes >= 0 && arguments.isDashes(command + 1)) {
-            // mortise run -- -NAME -- COMMAND
-            name = arguments.text(command);
-            command += 2;
-        }
-        if (name == null) {
-            throw new Failure(Failure.USAGE, "no lock is named: mortise run NAME -- COMMAND");
-        }
-        if (dashes < 0 || command >= arguments.count()) {
-            throw new Failure(
-                    Failure.USAGE, "no command is given; put it behind two dashes: mortise run NAME -- COMMAND");
-        }
-        Duration lease = LEASE.parse(parsed.matchedOptionValue("--lease", LEASE.fallback()));
-        if (lease.compareTo(Run.SHORTEST_LEASE) < 0) {
-            throw new Failure(
-                    Failure.USAGE,
-                    "--lease must be at least 2s: the guardian needs time to end the command before its end");
-        }
-        String wait = parsed.matchedOptionValue("--wait", null);
-        Duration patience = wait == null ? null : wait.equals("0") ? Duration.ZERO : WAIT.parse(wait);
-        int conflict = conflict(parsed.matchedOptionValue("--conflict-exit-code", null));
-        boolean foreground = parsed.hasMatchedOption("--foreground");
-        return new Run(store(parsed), name, arguments, command, lease, patience, conflict, foreground).call();
-    }
-
-    private static int conflict(@Nullable String text) throws Failure {
-        if (text == null) {
-            return Failure.CONFLICT;
-        }
-        try {
-            int code = Integer.parseInt(text);
-            if (code >= 0 && code <= 255) {
-                return code;
-            }
-        } catch (NumberFormatException e) {
-            // Said below.
-        }
-        throw new Failure(Failure.USAGE, "--conflict-exit-code must be a number from 0 to 255");
-    }
-
-    private static Store store(ParseResult parsed) throws Failure {
-        List<String> options = parsed.matchedOptionValue("-o", List.of());
-        return Store.of(parsed.matchedOptionValue("--store", null), options);
     }
 
     private int status(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
@@ -150,8 +111,11 @@ final class Main {
         } else if (dashes >= 0 || name == null) {
             throw new Failure(Failure.USAGE, "name one lock: mortise status NAME");
         }
-        Store store = store(parsed);
-        try (LockClient client = LockClient.builder(store.uri, store.options).build()) {
+        Store store =
+                Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
+        try (LockClient client = LockClient.builder(
+                        store.isDefault ? store.uri : StoreFiles.existing(store.uri), store.options)
+                .build()) {
             Optional<Holder> holder = client.holder(name);
             if (holder.isPresent()) {
                 Holder h = holder.get();
@@ -169,18 +133,29 @@ final class Main {
         if (uri == null) {
             throw new Failure(Failure.USAGE, "name the servers: mortise init redlock://HOST:PORT,HOST:PORT,HOST:PORT");
         }
-        Store store = Store.of(uri, parsed.matchedOptionValue("-o", List.of()));
+        Store store = Store.of(uri, parsed).withEnvironmentLogin();
         RedlockLocks.initialise(store.uri, store.options).forEach(System.out::println);
         return 0;
     }
 
     private static int tck(ParseResult parsed) throws Failure {
         String uri = parsed.matchedPositionalValue(0, null);
-        if (uri == null && System.getenv("MORTISE_STORE") == null) {
+        if (uri == null && Store.fromEnvironment() == null) {
             throw new Failure(Failure.USAGE, "name the store: mortise tck URI");
         }
-        Store store = Store.of(uri, parsed.matchedOptionValue("-o", List.of()));
-        return new Tck(store, parsed).call();
+        Store store = Store.of(uri, parsed);
+        // The variables are the fence's login. Of the stores, only database servers and Redlock share it.
+        boolean fenceOnly = parsed.hasMatchedOption("--fence")
+                && !parsed.<String>matchedOptionValue("--fence", "").startsWith("jdbc:sqlite:")
+                && !declaresLogin(store);
+        return new Tck(fenceOnly ? store : store.withEnvironmentLogin(), parsed).call();
+    }
+
+    private static boolean declaresLogin(Store store) {
+        return Providers.find().loaded().stream()
+                .filter(provider -> provider.schemes().containsKey(store.scheme()))
+                .flatMap(provider -> provider.options().stream())
+                .anyMatch(option -> option.name().equals("password"));
     }
 
     private static String seconds(Duration d) {
@@ -206,6 +181,9 @@ final class Main {
                 out.println("  -o " + option);
             }
         });
+        out.println("every store");
+        ClientOptions.ALL.forEach(option -> out.println("  -o " + option));
+        out.println("  -o user, password, password-file: the login, where the store has one.");
         if (byScheme.isEmpty()) {
             out.println("none: put a module such as lock-jdbc on the class path");
         }

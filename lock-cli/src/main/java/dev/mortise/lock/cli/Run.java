@@ -134,7 +134,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             throwIfSignalled();
             Lease lease = acquire(client.lock(name));
             if (lease == null) {
-                Text.complain(Text.quoted(name) + " is held by somebody else");
+                Text.notice(Text.quoted(name) + " is held by somebody else");
                 return conflict;
             }
             held = lease;
@@ -170,7 +170,8 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     }
 
     private int underLock(Guardian guardian, Lease lease) throws Failure, InterruptedException {
-        boolean coded = arguments.isBeyondAscii(command) || !Arguments.isAscii(name) || !Arguments.isAscii(store.shown);
+        String uri = store.forCommand();
+        boolean coded = arguments.isBeyondAscii(command) || !Arguments.isAscii(name) || !Arguments.isAscii(uri);
         List<String> words = arguments.command(command, coded);
         if (!coded) {
             Command.require(words.get(0));
@@ -178,7 +179,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         Map<String, String> variables = new HashMap<>();
         variables.put("MORTISE_TOKEN", Long.toString(lease.token()));
         variables.put("MORTISE_LOCK", coded ? Arguments.code(name) : name);
-        variables.put("MORTISE_STORE", coded ? Arguments.code(store.shown) : store.shown);
+        variables.put("MORTISE_STORE", coded ? Arguments.code(uri) : uri);
 
         Command running;
         synchronized (this) {

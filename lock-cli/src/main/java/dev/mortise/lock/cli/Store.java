@@ -1,132 +1,144 @@
 package dev.mortise.lock.cli;
 
-import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
-import java.io.IOException;
-import java.nio.file.FileSystemException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ParseResult;
 
 /** The store that the user means, and how it is opened. */
 final class Store {
+    private static final String VARIABLE = "MORTISE_STORE";
+
+    /** Options that describe this run and not the store. */
+    private static final Set<String> PER_RUN = Set.of("lease", "call-timeout", "label");
+
     final String uri;
     final Map<String, String> options;
-    /** For people and for the command: without secrets. */
+
+    /** Without secrets, for messages. */
     final String shown;
 
-    private Store(String uri, Map<String, String> options, String shown) {
+    /** Whether the user named no store. */
+    final boolean isDefault;
+
+    private final UriText inherited;
+    private final StoreUri parsed;
+
+    private Store(String uri, Map<String, String> options, UriText inherited, boolean isDefault) {
         this.uri = uri;
         this.options = options;
-        this.shown = shown;
+        this.inherited = inherited;
+        this.isDefault = isDefault;
+        parsed = new StoreAddress(uri, options, Providers.find()).parsed();
+        shown = parsed.toString();
     }
 
-    /** From {@code --store} and {@code -o}, else from the environment, else the user's own file. */
-    static Store of(@Nullable String given, List<String> pairs) throws Failure {
+    /** From the command line, else from {@code MORTISE_STORE}, else the user's own file. */
+    static Store of(@Nullable String given, ParseResult arguments) throws Failure {
+        Map<String, String> options = options(arguments);
+        String named = given == null ? fromEnvironment() : given;
+        if (named == null && System.getenv(VARIABLE) != null) {
+            Text.complain("warning: " + VARIABLE
+                    + " is empty, so the lock is in your local file and excludes no other machine; set or unset it");
+        }
+        UriText uri = UriText.of(named == null ? "jdbc:sqlite:" + StoreFiles.defaultFile() : named);
+        UriText inherited = uri.withoutSecrets();
+        if (named != null && named.equals(System.getenv(VARIABLE))) {
+            // The command line overrides the environment, whose secrets the command could read anyway.
+            uri = uri.without(name ->
+                    options.keySet().stream().anyMatch(option -> setting(option).equals(setting(name))));
+            inherited = uri;
+        }
+        for (Map.Entry<String, String> option : options.entrySet()) {
+            if (!UriText.isSecret(option.getKey()) && !PER_RUN.contains(option.getKey())) {
+                inherited = inherited.with(option.getKey(), option.getValue());
+            }
+        }
+        return new Store(uri.text(), options, inherited, named == null);
+    }
+
+    /** Null if the variable is unset or blank. */
+    static @Nullable String fromEnvironment() throws Failure {
+        String uri = Environment.variable(VARIABLE);
+        return uri == null || UriText.strip(uri).isEmpty() ? null : uri;
+    }
+
+    private static String setting(String option) {
+        return option.replaceFirst("-file$", "");
+    }
+
+    private static Map<String, String> options(ParseResult arguments) throws Failure {
+        List<String> pairs = new ArrayList<>(arguments.<List<String>>matchedOptionValue("-o", List.of()));
+        if (arguments.hasMatchedOption("--password-file")) {
+            pairs.add("password-file=" + arguments.<String>matchedOptionValue("--password-file", ""));
+        }
         Map<String, String> options = new LinkedHashMap<>();
         for (String pair : pairs) {
-            int equals = pair.indexOf('=');
-            if (equals <= 0) {
+            String[] parts = pair.split("=", 2);
+            String name = UriText.strip(parts[0]);
+            if (parts.length < 2 || name.isEmpty()) {
                 // Not shown: it may be the second half of a password.
                 throw new Failure(Failure.USAGE, "an option is written -o NAME=VALUE; one has no NAME or no =");
             }
-            if (options.put(pair.substring(0, equals), pair.substring(equals + 1)) != null) {
+            if (!UriText.isSecret(name) && parts[1].matches("(?is).*[;&, ]password=.*")) {
                 throw new Failure(
-                        Failure.USAGE, "the option " + Text.quoted(pair.substring(0, equals)) + " is given twice");
+                        Failure.USAGE, "each option needs its own -o, as in -o user=NAME -o password-file=FILE");
+            }
+            if (options.put(name, UriText.isSecret(name) ? parts[1] : UriText.strip(parts[1])) != null) {
+                throw new Failure(Failure.USAGE, "the option " + Text.quoted(name) + " is given twice");
             }
         }
-        String uri = given == null ? variable("MORTISE_STORE") : given;
-        if (uri == null) {
-            uri = "jdbc:sqlite:" + file();
-        }
-        StoreUri parsed = StoreUri.parse(uri, options);
-        String user = variable("MORTISE_USER");
-        String password = variable("MORTISE_PASSWORD");
-        if (user != null || password != null) {
-            List<Option<?>> known = Providers.find().of(parsed.scheme()).options();
-            if (user != null && parsed.user().isEmpty() && knows(known, "user")) {
-                options.put("user", user);
-            }
-            if (password != null && parsed.password().isEmpty() && knows(known, "password")) {
-                options.put("password", password);
-            }
-        }
-        return new Store(uri, options, parsed.toString());
+        return options;
     }
 
-    private static boolean knows(List<Option<?>> options, String name) {
-        for (Option<?> option : options) {
-            if (option.name().equals(name)) {
-                return true;
+    /** Completes the login from the environment, where neither the URI nor an option gives it. */
+    Store withEnvironmentLogin() throws Failure {
+        Map<String, String> login = new LinkedHashMap<>();
+        for (String option : List.of("user", "password", "password-file")) {
+            String variable = "MORTISE_" + option.toUpperCase(Locale.ROOT).replace('-', '_');
+            String value = Environment.variable(variable);
+            if (value != null && scheme().equals("jdbc:sqlite")) {
+                Text.notice("warning: " + variable + " is not used, because " + shown + " has no login");
+            } else if (value != null && !gives(setting(option))) {
+                login.put(option, option.equals("password") ? value : UriText.strip(value));
             }
         }
-        return false;
+        if (login.isEmpty()) {
+            return this;
+        }
+        String file = login.get("password-file");
+        login.putAll(options);
+        return new Store(uri, login, file == null ? inherited : inherited.with("password-file", file), isDefault);
     }
 
-    /** In the folder of the XDG base directory specification for what should be kept between runs. */
-    private static Path file() throws Failure {
-        String state = variable("XDG_STATE_HOME");
-        Path folder;
-        // The specification: a relative path is to be ignored.
-        if (state != null && state.startsWith("/")) {
-            folder = Path.of(state, "mortise");
-        } else {
-            String home = variable("HOME");
-            if (home == null || !home.startsWith("/")) {
-                throw new Failure(
-                        Failure.USAGE,
-                        "no folder for the default store: HOME is not set; set it or XDG_STATE_HOME, or name a store with"
-                                + " --store");
-            }
-            folder = Path.of(home, ".local", "state", "mortise");
-        }
-        if (folder.toString().indexOf('?') >= 0) {
-            throw new Failure(
-                    Failure.USAGE,
-                    "the path of the default store, " + Text.quoted(folder.toString())
-                            + ", has a ?, which a store's URL cannot have; name another with --store");
-        }
-        try {
-            if (!Files.isDirectory(folder)) {
-                Files.createDirectories(
-                        folder, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-            }
-        } catch (IOException e) {
-            String reason = e.getClass().getSimpleName().replace("Exception", "");
-            if (e instanceof FileSystemException f && f.getReason() != null) {
-                reason = f.getReason();
-            }
-            throw new Failure(
-                    Failure.UNAVAILABLE,
-                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be made: " + reason
-                            + "; make it, set XDG_STATE_HOME, or name another store with --store",
-                    e);
-        }
-        return folder.resolve("locks.db");
+    private boolean gives(String setting) {
+        return (setting.equals("user") ? parsed.user() : parsed.password()).isPresent()
+                || parsed.options().containsKey(setting + "-file")
+                || (scheme().startsWith("jdbc:") && uri.matches("(?is).*[?&;] *" + setting + " *=.*"));
     }
 
-    /** What a variable says; empty if it is not there. */
-    static String secret(String name) throws Failure {
-        String value = variable(name);
-        return value == null ? "" : value;
+    String scheme() {
+        return parsed.scheme();
     }
 
-    private static @Nullable String variable(String name) throws Failure {
-        String value = System.getenv(name);
-        if (value == null || value.isEmpty()) {
-            return null;
-        }
-        if (value.indexOf('\ufffd') >= 0) {
-            // The JVM has put it for what does not fit the locale: it would be another store, or another password.
-            throw new Failure(
-                    Failure.USAGE,
-                    name + " cannot be read in this locale; set LC_ALL to one of UTF-8, such as C.UTF-8");
-        }
-        return value;
+    Optional<Duration> lease() {
+        return Optional.ofNullable(parsed.options().get(ClientOptions.LEASE.name()))
+                .map(ClientOptions.LEASE::parse);
+    }
+
+    /** The command's {@code MORTISE_STORE}: the same store, without any secret from the command line. */
+    String forCommand() {
+        return StoreFiles.absolute(inherited).text();
     }
 }

@@ -1,8 +1,8 @@
 package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.TextFile;
 import dev.mortise.lock.spi.Providers;
-import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.TckRun;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 import sun.misc.Signal;
@@ -81,7 +82,7 @@ final class Tck implements SignalHandler {
     }
 
     private void requireBackend() throws Failure {
-        String scheme = StoreUri.parse(store.uri, store.options).scheme();
+        String scheme = store.scheme();
         try {
             Providers.find().of(scheme);
         } catch (IllegalArgumentException e) {
@@ -126,13 +127,20 @@ final class Tck implements SignalHandler {
             return run.run();
         }
         Path file = Files.createTempFile("mortise-fence", "");
-        try (FenceSpace space =
-                FenceSpace.make(fence, Store.secret("MORTISE_USER"), Store.secret("MORTISE_PASSWORD"))) {
+        try (FenceSpace space = FenceSpace.make(
+                fence, Objects.requireNonNullElse(Environment.variable("MORTISE_USER"), ""), fencePassword())) {
             return run.resource(space.reference(file), "a table in " + space + ", behind JdbcFence")
                     .run();
         } finally {
             Files.delete(file);
         }
+    }
+
+    private static String fencePassword() throws Failure {
+        String file = Environment.variable("MORTISE_PASSWORD_FILE");
+        return file != null
+                ? TextFile.readSecret("password-file", file)
+                : Objects.requireNonNullElse(Environment.variable("MORTISE_PASSWORD"), "");
     }
 
     private int interrupted() {

@@ -7,7 +7,22 @@ import java.nio.charset.StandardCharsets;
 final class Text {
     private static final boolean ASCII_ONLY = !Charset.defaultCharset().equals(StandardCharsets.UTF_8);
 
+    private static volatile boolean quiet;
+
     private Text() {}
+
+    /** Turns notices and the library's warnings off. Errors are still printed. */
+    static void beQuiet() {
+        quiet = true;
+        Logging.silence();
+    }
+
+    /** A message that {@code --quiet} suppresses. */
+    static void notice(String message) {
+        if (!quiet) {
+            complain(message);
+        }
+    }
 
     static void complain(String message) {
         System.err.println("mortise: " + visible(message));

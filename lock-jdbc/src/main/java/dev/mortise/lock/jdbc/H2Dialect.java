@@ -432,7 +432,7 @@ final class H2Dialect extends ServerDialect {
             case 50200, 40001, 90131, DUPLICATE ->
                 "look in INFORMATION_SCHEMA.SESSIONS for the transaction that keeps rows of " + table + " locked";
             case 90020 -> "several processes share a database through an H2 server: jdbc:h2:tcp://host/database";
-            case 90149 -> "make that database, or name another";
+            case 90146, 90149 -> "make that database, or name another";
             case NO_RIGHT -> "GRANT SELECT, INSERT, UPDATE ON " + table + " to the user";
             case 90079 -> "make that schema, or name another";
             case 42122, 21002, 22018 ->

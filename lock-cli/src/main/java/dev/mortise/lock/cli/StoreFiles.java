@@ -1,0 +1,97 @@
+package dev.mortise.lock.cli;
+
+import dev.mortise.lock.internal.UriText;
+import java.io.IOException;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.Locale;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Stores that are files on this machine. */
+final class StoreFiles {
+    private static final Pattern SQLITE = Pattern.compile("(?is)(jdbc:sqlite:)(?!:|file:)(.+)");
+    private static final Pattern RELATIVE_H2 = Pattern.compile("(?is)(jdbc:h2:(?:file:)?)(\\.\\.?/.+)");
+
+    private StoreFiles() {}
+
+    /** In the folder of the XDG base directory specification for what should be kept between runs. */
+    static Path defaultFile() throws Failure {
+        String state = Environment.variable("XDG_STATE_HOME");
+        Path folder;
+        // The specification: a relative path is to be ignored.
+        if (state != null && state.startsWith("/")) {
+            folder = Path.of(state, "mortise");
+        } else {
+            String home = Environment.variable("HOME");
+            if (home == null || !home.startsWith("/")) {
+                throw new Failure(
+                        Failure.USAGE,
+                        "no folder for the default store: HOME is not set; set it or XDG_STATE_HOME, or name a store with"
+                                + " --store");
+            }
+            folder = Path.of(home, ".local", "state", "mortise");
+        }
+        if (folder.toString().indexOf('?') >= 0) {
+            throw new Failure(
+                    Failure.USAGE,
+                    "the path of the default store, " + Text.quoted(folder.toString())
+                            + ", has a ?, which a store's URL cannot have; name another with --store");
+        }
+        try {
+            if (!Files.isDirectory(folder)) {
+                Files.createDirectories(
+                        folder, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+            }
+        } catch (IOException e) {
+            String reason = e.getClass().getSimpleName().replace("Exception", "");
+            if (e instanceof FileSystemException f && f.getReason() != null) {
+                reason = f.getReason();
+            }
+            throw new Failure(
+                    Failure.UNAVAILABLE,
+                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be made: " + reason
+                            + "; make it, set XDG_STATE_HOME, or name another store with --store",
+                    e);
+        }
+        return folder.resolve("locks.db");
+    }
+
+    /** The same store and option files, for a process in another working directory. */
+    static UriText absolute(UriText uri) {
+        UriText result = uri;
+        for (Pattern pattern : List.of(SQLITE, RELATIVE_H2)) {
+            Matcher file = pattern.matcher(uri.base());
+            if (file.matches()) {
+                result = uri.withBase(file.group(1) + Path.of(file.group(2)).toAbsolutePath());
+            }
+        }
+        for (String name : uri.names()) {
+            String path = name.endsWith("-file") || name.equals("trust") || name.equals("identity")
+                    ? uri.get(name).orElse("")
+                    : "";
+            if (!path.isEmpty()) {
+                result = result.with(name, Path.of(path).toAbsolutePath().toString());
+            }
+        }
+        return result;
+    }
+
+    /** Returns a URI whose opening creates no database file. Throws if an SQLite file does not exist. */
+    static String existing(String uri) throws Failure {
+        UriText text = UriText.of(uri);
+        Matcher file = SQLITE.matcher(text.base());
+        if (file.matches() && Files.notExists(Path.of(file.group(2)))) {
+            throw new Failure(
+                    Failure.UNAVAILABLE,
+                    "the store " + Text.quoted(file.group(2))
+                            + " does not exist; check the path (mortise run creates the file)");
+        }
+        boolean creates = text.scheme().equals("jdbc:h2")
+                && !text.settings().toUpperCase(Locale.ROOT).contains("IFEXISTS");
+        return creates ? text.text() + ";IFEXISTS=TRUE" : uri;
+    }
+}
