@@ -150,7 +150,10 @@ final class Tck implements SignalHandler {
 
     private void tell(TckRun.Result result, PrintStream out) {
         out.println(store.shown + ": " + result.held().size() + " rules hold, "
-                + result.broken().size() + " broken, " + result.notTested().size() + " not tested");
+                + result.broken().size() + " broken, " + result.notTested().size() + " not tested"
+                + (result.knownFailures().isEmpty()
+                        ? ""
+                        : ", " + result.knownFailures().size() + " known to fail"));
         if (fence != null) {
             out.println("protected: a table in " + Text.visible(fence) + ", behind JdbcFence");
         }

@@ -54,7 +54,7 @@ class ConformanceTest {
 
     @Test
     void onlyListedSkipsPass() {
-        Row row = new Row("store", "module", 1, List.of("7.1"));
+        Row row = new Row("store", "module", 1, List.of("7.1"), List.of());
         row.check(report("1.1", "7.1", 40));
         assertThatThrownBy(() -> row.check(report("7.1", "1.1", 40)))
                 .hasMessageContainingAll("skipped rules", "1.1", "too slow");
@@ -62,7 +62,17 @@ class ConformanceTest {
 
     @Test
     void runWithoutGeneratedScenariosFails() {
-        Row row = new Row("store", "module", 1, List.of("7.1"));
+        Row row = new Row("store", "module", 1, List.of("7.1"), List.of());
         assertThatThrownBy(() -> row.check(report("1.1", "7.1", 0))).hasMessageContaining("generated scenarios");
+    }
+
+    @Test
+    void onlyListedKnownFailuresPass() {
+        JsonObject known = JsonParser.parseString(
+                        report("1.1", "8.5", 40).toString().replace("skipped", "known"))
+                .getAsJsonObject();
+        new Row("store", "module", 1, List.of(), List.of("8.5")).check(known);
+        assertThatThrownBy(() -> new Row("store", "module", 1, List.of(), List.of()).check(known))
+                .hasMessageContaining("known failures");
     }
 }

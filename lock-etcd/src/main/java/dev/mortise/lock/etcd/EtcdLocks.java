@@ -42,7 +42,7 @@ public final class EtcdLocks {
      *
      * @param prefix what all keys begin with, the same for all who shall exclude each other: 1 to 64 letters, digits and
      *     {@code . _ : / -}, without two slashes together or one at the end
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws dev.mortise.lock.LockStoreException if the store cannot be used; says what to do
      */
     public static LockBackend over(Client client, String prefix, BackendContext context) {

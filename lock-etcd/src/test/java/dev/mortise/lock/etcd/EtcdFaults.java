@@ -7,6 +7,7 @@ import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
@@ -82,6 +83,23 @@ class EtcdFaults implements Faults {
     public void heal() {
         delayReplies(Duration.ZERO);
         networks.forEach(each -> each.loseReplyTo(request -> false));
+    }
+
+    @Override
+    public Collection<TcpProxy> clientProxies() {
+        return networks;
+    }
+
+    @Override
+    public int restartableMembers() {
+        return cluster == null ? 0 : servers.size();
+    }
+
+    @Override
+    public void restartMember(int member) {
+        servers.get(member).stop();
+        servers.get(member).launch();
+        servers.forEach(EtcdServer::awaitHealth);
     }
 
     @Override

@@ -307,6 +307,11 @@ public final class EtcdServer implements AutoCloseable {
         process.kill();
     }
 
+    /** By SIGTERM, at which a leader hands over first. */
+    void stop() {
+        process.stop("TERM");
+    }
+
     /** What it has in it now, as one file for {@link #restore}. */
     Path snapshot() {
         Path file = folder.resolve("snapshot" + System.nanoTime());

@@ -49,7 +49,7 @@ public final class JdbcLocks {
      *
      * @param dataSource connections to the database; stays the caller's, and is not closed
      * @param schema the schema of the table (on MariaDB the database), the same for all who shall exclude each other
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws dev.mortise.lock.LockStoreException if the database cannot be used; says what to do
      */
     public static LockBackend table(DataSource dataSource, String schema, BackendContext context) {

@@ -13,6 +13,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -214,6 +215,11 @@ final class TableStore implements Store, Faults {
     public void heal() {
         delay = Duration.ZERO;
         lose.set(null);
+    }
+
+    @Override
+    public Collection<TcpProxy> clientProxies() {
+        return way.stream().toList();
     }
 
     @Override

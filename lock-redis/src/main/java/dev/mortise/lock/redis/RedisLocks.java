@@ -60,7 +60,7 @@ public final class RedisLocks {
      *     clients show nobody their connections: for these, pass their {@link ConnectionProvider}
      * @param prefix what all keys begin with, the same for all who shall exclude each other: 1 to 64 letters, digits and
      *     {@code . _ : / -}
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws dev.mortise.lock.LockStoreException if the store cannot be used; says what to do
      */
     @SuppressWarnings("deprecation") // Many have the older clients.

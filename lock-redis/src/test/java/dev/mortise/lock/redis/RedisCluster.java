@@ -259,6 +259,34 @@ public final class RedisCluster implements Store {
                 awaitReplicas();
             };
         }
+
+        @Override
+        public int restartableMembers() {
+            return 2 * MASTERS;
+        }
+
+        /** First the replicas, then each master after a planned failover. */
+        @Override
+        public void restartMember(int member) {
+            int shard = member % MASTERS;
+            if (member >= MASTERS) {
+                RedisServer next = replicas.get(shard);
+                await().pollDelay(Duration.ZERO)
+                        .pollInterval(Duration.ofSeconds(1))
+                        .atMost(Duration.ofSeconds(60))
+                        .ignoreExceptionsInstanceOf(AssertionError.class)
+                        .until(() -> {
+                            if (!next.isMaster()) {
+                                next.ask("CLUSTER", "FAILOVER");
+                            }
+                            return next.isMaster();
+                        });
+                replicas.set(shard, masters.set(shard, next));
+                awaitReplicas();
+            }
+            replicas.get(shard).restart();
+            awaitReplicas();
+        }
     }
 
     @Override

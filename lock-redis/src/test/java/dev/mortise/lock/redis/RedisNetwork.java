@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -77,6 +78,11 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
     @Override
     public void heal() {
         ways.values().forEach(TcpProxy::heal);
+    }
+
+    @Override
+    public Collection<TcpProxy> clientProxies() {
+        return ways.values();
     }
 
     @Override

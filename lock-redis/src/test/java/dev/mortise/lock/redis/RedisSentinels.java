@@ -191,11 +191,7 @@ public final class RedisSentinels implements Store {
                 case LEADER_KILLED -> {
                     leave(replica);
                     leader.kill();
-                    // It looks for a replica that it has heard of lately, which it does once a second.
-                    await().atMost(Duration.ofSeconds(60))
-                            .ignoreExceptionsInstanceOf(AssertionError.class)
-                            .until(() -> sentinels.get(0).ask("SENTINEL", "FAILOVER", MASTER) != null);
-                    awaitNext(replica);
+                    failOver(replica);
                     return () -> {
                         leader.start();
                         follow(leader, replica);
@@ -230,6 +226,36 @@ public final class RedisSentinels implements Store {
             }
         }
 
+        @Override
+        public int restartableMembers() {
+            return 2;
+        }
+
+        /** First the replica, then the master after a planned failover. */
+        @Override
+        public void restartMember(int member) {
+            if (member == 1) {
+                failOver(replica());
+            }
+            RedisServer leader = named();
+            RedisServer replica = replica();
+            replica.restart();
+            follow(replica, leader);
+        }
+
+        /** The sentinel's master. After a planned failover, the former one still calls itself a master too. */
+        private RedisServer named() {
+            String port = master(sentinels.get(0)).get("port");
+            return all().stream()
+                    .filter(server -> port(server).equals(port))
+                    .findAny()
+                    .orElseThrow();
+        }
+
+        private RedisServer replica() {
+            return all().get(1 - all().indexOf(named()));
+        }
+
         /** From here on the replica hears nothing, while the leader grants. */
         private void leave(RedisServer replica) throws InterruptedException {
             replica.ask("REPLICAOF", "127.0.0.1", String.valueOf(Ports.free()));
@@ -240,6 +266,14 @@ public final class RedisSentinels implements Store {
             await().atMost(Duration.ofSeconds(60))
                     .until(() -> next.isMaster()
                             && port(next).equals(master(sentinels.get(0)).get("port")));
+        }
+
+        private void failOver(RedisServer replica) {
+            // The sentinel refuses until it has heard from the replica recently.
+            await().atMost(Duration.ofSeconds(60))
+                    .ignoreExceptionsInstanceOf(AssertionError.class)
+                    .until(() -> sentinels.get(0).ask("SENTINEL", "FAILOVER", MASTER) != null);
+            awaitNext(replica);
         }
 
         private void awaitReplica() {

@@ -235,6 +235,12 @@ public final class RedisServer implements AutoCloseable {
         process.kill();
     }
 
+    /** Shuts it down cleanly, and starts it with its data. */
+    public void restart() {
+        process.stop("TERM");
+        start();
+    }
+
     /** Removes the data of a server that does not run: it starts again as a new one, in a Cluster at its old place. */
     public void wipe() {
         try (Stream<Path> files = Files.walk(folder)) {

@@ -47,7 +47,7 @@ public final class RedlockLocks {
      *
      * @param clients an odd number from 3 to 9
      * @param options {@code attempt} and {@code longest-lease}, as in a URI; the same for all clients of a deployment
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws IllegalArgumentException if clients or options make no sense
      * @throws dev.mortise.lock.LockStoreException if the servers cannot be used; says what to do
      */

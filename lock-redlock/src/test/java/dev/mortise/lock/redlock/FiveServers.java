@@ -13,6 +13,7 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
@@ -166,6 +167,22 @@ final class FiveServers implements Store, Faults {
             end.close();
             awaitVotes();
         };
+    }
+
+    @Override
+    public Collection<TcpProxy> clientProxies() {
+        return deployment.proxies;
+    }
+
+    @Override
+    public int restartableMembers() {
+        return deployment.servers.size();
+    }
+
+    @Override
+    public void restartMember(int member) {
+        deployment.servers.get(member).restart();
+        awaitVotes();
     }
 
     /** Until each of them votes again. One that has lost its memory joins when it is asked, and stays out for a longest lease. */

@@ -41,7 +41,7 @@ record Delays(Duration shortLease, Duration longest) {
         return fit(longest.multipliedBy(3), guarantees);
     }
 
-    private static Duration fit(Duration lease, Guarantees guarantees) {
+    static Duration fit(Duration lease, Guarantees guarantees) {
         Duration fit = lease.compareTo(guarantees.shortestLease()) < 0 ? guarantees.shortestLease() : lease;
         fit = fit.compareTo(guarantees.longestLease()) > 0 ? guarantees.longestLease() : fit;
         long unit = Math.max(1, guarantees.granularity().toNanos());

@@ -2,6 +2,8 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -82,6 +84,28 @@ public interface Faults {
      */
     default AutoCloseable begin(Fault fault) throws Exception {
         throw new UnsupportedOperationException(fault + " cannot be caused here");
+    }
+
+    /**
+     * The proxies through which clients reach the servers. The kit uses them for uneven latency and silently dropped
+     * connections (rules 8.3 to 8.5).
+     */
+    default Collection<TcpProxy> clientProxies() {
+        return List.of();
+    }
+
+    /** How many members a rolling restart (rule 8.2) goes through; zero if the store is not replicated. */
+    default int restartableMembers() {
+        return 0;
+    }
+
+    /**
+     * Restarts one member with its data, as an operator would, and returns when it has rejoined.
+     *
+     * @param member from zero, in ascending order
+     */
+    default void restartMember(int member) throws Exception {
+        throw new UnsupportedOperationException("no member can be restarted here");
     }
 
     /**

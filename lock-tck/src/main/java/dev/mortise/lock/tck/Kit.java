@@ -84,6 +84,7 @@ final class Kit implements AutoCloseable {
                     + switch (result.status()) {
                         case PASSED -> "holds";
                         case FAILED -> "IS BROKEN";
+                        case KNOWN -> "is a known failure: " + result.message();
                         case SKIPPED -> "is not tested: " + result.message();
                     });
         }
@@ -91,6 +92,9 @@ final class Kit implements AutoCloseable {
     }
 
     private RuleResult judgeNow(Rule rule) throws Exception {
+        if (rule.scope == Rule.Scope.ROUTINE) {
+            return judgeRoutine(rule);
+        }
         boolean adoption = rule.scope == Rule.Scope.OUTLIVES_CLIENT || rule.scope == Rule.Scope.ADOPTIONS;
         if (adoption && !clients.guarantees().outlivesClient()) {
             return RuleResult.skipped(rule, "outlivesClient is not declared");
@@ -128,6 +132,14 @@ final class Kit implements AutoCloseable {
             }
         }
         return tried == 0 ? RuleResult.skipped(rule, unseen(rule)) : RuleResult.passed(rule, tried);
+    }
+
+    /** After the safety rules, so that their verdicts do not depend on this chapter. */
+    private RuleResult judgeRoutine(Rule rule) throws Exception {
+        if (settings.alone() && settings.asked().stream().anyMatch(FaultRules::has)) {
+            faultRules();
+        }
+        return RoutineRules.judge(rule, store, settings, guarantees());
     }
 
     private RuleResult judgeUnanswered(Rule rule) throws Exception {
@@ -172,7 +184,9 @@ final class Kit implements AutoCloseable {
         FaultRules run = faultRules;
         if (run == null) {
             List<Rule> others = settings.asked().stream()
-                    .filter(rule -> rule.scope != Rule.Scope.CLIENT && !FaultRules.has(rule))
+                    .filter(rule -> rule.scope != Rule.Scope.CLIENT
+                            && rule.scope != Rule.Scope.ROUTINE
+                            && !FaultRules.has(rule))
                     .toList();
             if (!others.isEmpty()) {
                 runner.playAll();

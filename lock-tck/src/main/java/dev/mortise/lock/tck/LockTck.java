@@ -53,13 +53,23 @@ public abstract class LockTck {
     /** The store under test, empty and running. Called once; the kit closes it. */
     protected abstract Store store() throws Exception;
 
+    /**
+     * The rules of chapter 8, routine operation, whose failure is reported as known and does not fail the build. By
+     * default all of them; return an empty set to enforce the chapter.
+     */
+    protected Set<String> toleratedFailures() {
+        return RoutineRules.NUMBERS;
+    }
+
     @BeforeAll
     final void open() throws Exception {
         started = Instant.now();
         began = System.nanoTime();
+        Settings settings =
+                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)).tolerating(toleratedFailures());
         kit = new Kit(
                 store(),
-                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)),
+                settings,
                 (line, judged) -> System.out.println("lock-tck, " + getClass().getSimpleName() + ": " + line));
     }
 
@@ -81,7 +91,7 @@ public abstract class LockTck {
      * target/lock-tck/broken/}.
      *
      * @param store is closed
-     * @param numbers as {@code 1.1}; none for all
+     * @param numbers as {@code 1.1}; none for all. A rule of chapter 8 counts only if it is named
      * @return by number, what a test would fail with, of each that is broken
      * @throws IllegalArgumentException if there is no rule of a number
      * @throws Exception if the store threw what ends the run of the kit
@@ -99,7 +109,10 @@ public abstract class LockTck {
             }
         }
         rules.removeIf(rule -> numbers.length > 0 && !List.of(numbers).contains(rule.number()));
-        try (Kit run = new Kit(store, Settings.fromSystemProperties(rules))) {
+        try (Kit run = new Kit(
+                store,
+                Settings.fromSystemProperties(rules)
+                        .tolerating(numbers.length == 0 ? RoutineRules.NUMBERS : Set.of()))) {
             for (Rule rule : rules) {
                 if (rule.scope != Rule.Scope.CLIENT) {
                     RuleResult result = run.judge(rule);
@@ -130,6 +143,8 @@ public abstract class LockTck {
             case FAILED -> throw new AssertionError(result.message());
             case SKIPPED ->
                 throw new TestAbortedException("rule " + rule.number() + " is skipped: " + result.message());
+            case KNOWN ->
+                throw new TestAbortedException("rule " + rule.number() + " is a known failure: " + result.message());
             case PASSED -> {}
         }
     }
@@ -422,5 +437,35 @@ public abstract class LockTck {
     @Test
     final void rule_7_14_heirComesFirst() throws Exception {
         judge(Rule.R7_14);
+    }
+
+    @Test
+    final void rule_8_1_waitOutlastsARestart() throws Exception {
+        judge(Rule.R8_1);
+    }
+
+    @Test
+    final void rule_8_2_rollingRestartLosesNothing() throws Exception {
+        judge(Rule.R8_2);
+    }
+
+    @Test
+    final void rule_8_3_oneSimultaneousTryWins() throws Exception {
+        judge(Rule.R8_3);
+    }
+
+    @Test
+    final void rule_8_4_lostNotificationCostsSeconds() throws Exception {
+        judge(Rule.R8_4);
+    }
+
+    @Test
+    final void rule_8_5_callSurvivesDroppedConnections() throws Exception {
+        judge(Rule.R8_5);
+    }
+
+    @Test
+    final void rule_8_6_clientKeepsManyLeases() throws Exception {
+        judge(Rule.R8_6);
     }
 }

@@ -25,6 +25,7 @@ record Overview(
         Optional<String> serverVersion,
         Optional<Stakes> stakes,
         Guarantees declared,
+        List<RuleResult> knownFailures,
         Map<String, List<String>> untestedRules,
         Map<StoreEvent, String> untestedEvents) {
 
@@ -42,7 +43,11 @@ record Overview(
         Optional<String> version = outcome.deployment()
                 .version()
                 .or(() -> Optional.ofNullable(outcome.store().about().get("version")));
-        return new Overview(outcome.deployment().warnings(), version, stakes, declared, untestedRules(outcome), events);
+        List<RuleResult> known = outcome.results().values().stream()
+                .filter(result -> result.status() == RuleResult.Status.KNOWN)
+                .toList();
+        return new Overview(
+                outcome.deployment().warnings(), version, stakes, declared, known, untestedRules(outcome), events);
     }
 
     private static Map<String, List<String>> untestedRules(RunRecord outcome) {
@@ -85,6 +90,8 @@ record Overview(
     /** Everything except the warnings, in reading order. */
     List<Line> lines() {
         List<Line> lines = new ArrayList<>();
+        knownFailures.forEach(known ->
+                lines.add(new Line("known failure", "rule " + known.rule().number() + ": " + known.message())));
         lines.add(new Line(
                 "server version", serverVersion.orElse("unknown: the backend or the server does not report it")));
         lines.add(new Line(

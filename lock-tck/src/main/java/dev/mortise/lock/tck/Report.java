@@ -44,14 +44,24 @@ final class Report {
     static final int VERSION = 1;
 
     static final Map<Character, String> CHAPTERS = new TreeMap<>(Map.of(
-            '0', "Declaration and connection",
-            '1', "Exclusion",
-            '2', "Ownership",
-            '3', "Leases",
-            '4', "Waiting",
-            '5', "Tokens",
-            '6', "Faults of the store",
-            '7', "Unknown outcomes and hand-over"));
+            '0',
+            "Declaration and connection",
+            '1',
+            "Exclusion",
+            '2',
+            "Ownership",
+            '3',
+            "Leases",
+            '4',
+            "Waiting",
+            '5',
+            "Tokens",
+            '6',
+            "Faults of the store",
+            '7',
+            "Unknown outcomes and hand-over",
+            '8',
+            "Routine operation"));
 
     private static final Gson GSON =
             new GsonBuilder().setPrettyPrinting().disableHtmlEscaping().create();
@@ -147,6 +157,9 @@ final class Report {
                         .filter(r -> r.status() == Status.FAILED)
                         .map(r -> r.rule().number())
                         .toList());
+        all.put(
+                "knownFailures",
+                overview.knownFailures().stream().map(r -> r.rule().number()).toList());
         all.put("warnings", overview.warnings());
         all.put("serverVersion", overview.serverVersion().orElse("unknown"));
         all.put("stakes", overview.stakes().map(Enum::name).orElse("none"));
@@ -174,6 +187,9 @@ final class Report {
                             .filter(r -> r.status() == Status.FAILED)
                             .map(r -> rule(r, true))
                             .toList());
+            all.put(
+                    "caution",
+                    !overview.warnings().isEmpty() || !overview.knownFailures().isEmpty());
             all.put("warned", !overview.warnings().isEmpty());
             all.put(
                     "overview",
@@ -202,10 +218,12 @@ final class Report {
         long passed = many(results, Status.PASSED);
         long failed = many(results, Status.FAILED);
         long skipped = many(results, Status.SKIPPED);
+        long known = many(results, Status.KNOWN);
         int warnings = overview.warnings().size();
         return passed
                 + (passed == 1 ? " rule holds" : " rules hold")
                 + (failed == 0 ? "" : ", " + failed + " broken")
+                + (known == 0 ? "" : ", " + known + (known == 1 ? " known failure" : " known failures"))
                 + (skipped == 0 ? "" : ", " + skipped + " not tested")
                 + (warnings == 0 ? "" : ", " + warnings + (warnings == 1 ? " warning" : " warnings"));
     }
@@ -398,6 +416,9 @@ final class Report {
         if (result.status() == Status.SKIPPED) {
             rule.put("reason", result.message());
         }
+        if (result.status() == Status.KNOWN) {
+            rule.put("knownFailure", result.message());
+        }
         Evidence evidence = result.evidence();
         if (evidence != null) {
             Map<String, Object> failure = failure(result.rule(), evidence, page);
@@ -413,6 +434,7 @@ final class Report {
                     switch (result.status()) {
                         case PASSED -> "\u2713 holds";
                         case FAILED -> "\u2717 broken";
+                        case KNOWN -> "\u26a0 known failure";
                         case SKIPPED -> "\u2013 not tested";
                     });
             String time = result.took().toMillis() < 50 ? "" : text(result.took());

@@ -317,6 +317,37 @@ enum Rule {
             Scope.OUTLIVES_CLIENT,
             "Is the owner replaced in one atomic step, without a release?"),
 
+    R8_1(
+            "A wait MUST outlast a restart of the store, and the loss of one member.",
+            "Maintenance would otherwise fail every waiting thread.",
+            Scope.ROUTINE,
+            "Is each error of a stopped, starting or demoted server a LockStoreException.transientFailure?"),
+    R8_2(
+            "A rolling restart of a replicated store MUST lose no lease and fail no wait.",
+            "Stores are replicated so that they can be upgraded in service.",
+            Scope.ROUTINE,
+            "Does renewal move to another member? Does a restarted member get the live claims back?"),
+    R8_3(
+            "Of several simultaneous tryAcquire() calls on a free lock, one MUST win, also with uneven latency.",
+            "Otherwise every instance skips a scheduled job.",
+            Scope.ROUTINE,
+            "Is a split vote or a write conflict reported as held?"),
+    R8_4(
+            "A lost notification MUST delay a waiter by seconds at most, not by a lease.",
+            "Connections die silently, and operators delete keys.",
+            Scope.ROUTINE,
+            "Does a waiter check the store every few seconds, over a connection that is known to work?"),
+    R8_5(
+            "The first call after idle connections were silently dropped MUST succeed.",
+            "Firewalls and NAT gateways forget idle connections.",
+            Scope.ROUTINE,
+            "Is an idle connection validated, with time left to open another?"),
+    R8_6(
+            "One client MUST keep 2,000 leases with a few milliseconds of latency.",
+            "Applications lock one name per order or tenant.",
+            Scope.ROUTINE,
+            "Are renewals batched or pipelined? Does each claim need its own connection?"),
+
     C1_1(
             "A lease MUST NOT be counted on by two clients at a time.",
             "Rule 1.1 as users see it: isHeld() of both.",
@@ -394,6 +425,7 @@ enum Rule {
         EXCLUSION_SURVIVES("exclusionSurvives; shown for the events that the Store's Faults can cause"),
         TOKENS_SURVIVE("tokensSurvive; shown for the events that the Store's Faults can cause"),
         EVENTS("always; shown for the events that the Store's Faults can cause"),
+        ROUTINE("expected; a failure is reported, and fails the build only if the backend opts in"),
         CLIENT("the client's, for every store");
 
         final String text;

@@ -22,7 +22,9 @@ record RuleResult(
     enum Status {
         PASSED,
         FAILED,
-        SKIPPED
+        SKIPPED,
+        /** A tolerated failure of routine operation. */
+        KNOWN
     }
 
     /**
@@ -40,6 +42,10 @@ record RuleResult(
 
     static RuleResult skipped(Rule rule, String reason) {
         return new RuleResult(rule, Status.SKIPPED, 0, Duration.ZERO, reason, null);
+    }
+
+    static RuleResult known(Rule rule, String seen) {
+        return new RuleResult(rule, Status.KNOWN, 1, Duration.ZERO, seen, null);
     }
 
     /** A failure without a scenario. */

@@ -17,6 +17,7 @@ import org.jspecify.annotations.Nullable;
  * @param longer how long to keep generating after the planned scenarios
  * @param replay the only script to play, or null
  * @param withProcesses whether to run clients in their own processes too
+ * @param tolerated the numbers of the rules whose failure is known
  */
 record Settings(
         Clock clock,
@@ -28,7 +29,8 @@ record Settings(
         Set<Rule> asked,
         Duration longer,
         @Nullable String replay,
-        boolean withProcesses) {
+        boolean withProcesses,
+        Set<String> tolerated) {
     Settings {
         asked = Collections.unmodifiableSet(EnumSet.copyOf(asked));
     }
@@ -54,6 +56,30 @@ record Settings(
                 asked,
                 Duration.ofMinutes(Long.getLong("mortise.tck.minutes", 0)),
                 System.getProperty("mortise.tck.replay"),
-                true);
+                true,
+                Set.of());
+    }
+
+    Settings tolerating(Set<String> numbers) {
+        if (!RoutineRules.NUMBERS.containsAll(numbers)) {
+            throw new IllegalArgumentException("only rules of chapter 8 can be tolerated, not all of " + numbers);
+        }
+        return new Settings(
+                clock,
+                delays,
+                seed,
+                scenarios,
+                prefix,
+                alone,
+                asked,
+                longer,
+                replay,
+                withProcesses,
+                Set.copyOf(numbers));
+    }
+
+    /** Whether to run the load test of rule 8.6. A run of that rule alone always does. */
+    boolean withLoad() {
+        return asked.size() == 1 || !Boolean.getBoolean("mortise.tck.skip-load");
     }
 }

@@ -165,7 +165,8 @@ public final class TckRun {
                 EnumSet.allOf(Rule.class),
                 length,
                 replay,
-                processes);
+                processes,
+                RoutineRules.NUMBERS);
         List<Rule> rules = Stream.of(Rule.values())
                 .filter(rule -> rule.scope != Rule.Scope.CLIENT)
                 .toList();
@@ -198,6 +199,8 @@ public final class TckRun {
         private final Map<String, String> broken = new LinkedHashMap<>();
         private final Map<String, String> notTested = new LinkedHashMap<>();
 
+        private final Map<String, String> knownFailures = new LinkedHashMap<>();
+
         private final List<String> overview;
 
         private Result(RunRecord outcome, List<String> overview) {
@@ -207,6 +210,7 @@ public final class TckRun {
                 switch (each.status()) {
                     case PASSED -> held.add(number);
                     case FAILED -> broken.put(number, each.message());
+                    case KNOWN -> knownFailures.put(number, each.message());
                     case SKIPPED -> notTested.put(number, each.message());
                 }
             }
@@ -228,6 +232,11 @@ public final class TckRun {
         /** What was seen, by the number of the rule that it breaks; several lines each. */
         public Map<String, String> broken() {
             return Collections.unmodifiableMap(broken);
+        }
+
+        /** What was seen, for each failed rule of routine operation. These do not count as {@link #broken()}. */
+        public Map<String, String> knownFailures() {
+            return Collections.unmodifiableMap(knownFailures);
         }
 
         /** The reason, by the number of the rule. */

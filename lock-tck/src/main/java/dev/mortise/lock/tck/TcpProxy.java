@@ -17,9 +17,11 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -67,6 +69,7 @@ public final class TcpProxy implements AutoCloseable {
     private volatile Mode replies = Mode.PASS;
     private volatile Duration delay = Duration.ZERO;
     private volatile boolean refuse;
+    private volatile long jitter;
 
     /** To the server at this port of the loopback, which need not run yet. */
     public TcpProxy(int serverPort) throws IOException {
@@ -135,6 +138,23 @@ public final class TcpProxy implements AutoCloseable {
     /** Resets all connections that there are. */
     public void cut() {
         links.forEach(Link::reset);
+    }
+
+    /** Delays each request by a random time up to this, until the result is closed. */
+    AutoCloseable jitterRequests(Duration most) {
+        jitter = most.toNanos();
+        return () -> jitter = 0;
+    }
+
+    /**
+     * Makes the connections opened since this {@link System#nanoTime()} lose everything, without telling either end.
+     * New connections work. Closing the result resets the dropped ones.
+     */
+    AutoCloseable dropSilently(long since) {
+        List<Link> victims =
+                links.stream().filter(link -> link.opened - since >= 0).toList();
+        victims.forEach(link -> link.dropped = true);
+        return () -> victims.forEach(Link::reset);
     }
 
     /**
@@ -252,7 +272,9 @@ public final class TcpProxy implements AutoCloseable {
     private final class Link {
         private final Socket client;
         private final Socket server;
+        private final long opened = System.nanoTime();
         private volatile @Nullable Losing losing;
+        private volatile boolean dropped;
 
         // Guarded by changed.
         private byte[] rest = {};
@@ -289,6 +311,7 @@ public final class TcpProxy implements AutoCloseable {
                             && lose.compareAndSet(next, null)) {
                         losing = next;
                     }
+                    LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(jitter + 1));
                     if (passes(true)) {
                         out.write(bytes, 0, n);
                         out.write(rest);
@@ -391,7 +414,7 @@ public final class TcpProxy implements AutoCloseable {
         }
 
         private Mode mode(boolean up) {
-            return up ? requests : replies;
+            return dropped ? Mode.DROP : up ? requests : replies;
         }
     }
 }

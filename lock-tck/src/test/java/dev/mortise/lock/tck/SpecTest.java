@@ -24,15 +24,26 @@ class SpecTest {
     private static final Path SPEC = Path.of("..", "docs", "spec.md");
 
     private static final Map<Character, String> CHAPTERS = new TreeMap<>(Map.of(
-            '0', "Declaration and connection",
-            '1', "Exclusion",
-            '2', "Ownership",
-            '3', "Leases",
-            '4', "Waiting",
-            '5', "Tokens",
-            '6', "What befalls the store",
-            '7', "Unknown outcomes and hand-over",
-            'C', "The client"));
+            '0',
+            "Declaration and connection",
+            '1',
+            "Exclusion",
+            '2',
+            "Ownership",
+            '3',
+            "Leases",
+            '4',
+            "Waiting",
+            '5',
+            "Tokens",
+            '6',
+            "What befalls the store",
+            '7',
+            "Unknown outcomes and hand-over",
+            '8',
+            "Routine operation",
+            'C',
+            "The client"));
 
     /** spec.md and the rules that are tested say the same, word for word. */
     @Test

@@ -112,7 +112,14 @@ enum Wrong {
     RESENDS_WITH_LATER_SINCE(
             Rule.R7_12, "resends an acquire, and counts the lease from there", Fault.CONNECTIONS_BROKEN),
     REFUSAL_LENGTHENS(Rule.R7_13, "lengthens the holder's lease when another is refused"),
-    HEIR_BEHIND_WAITERS(Rule.R7_14, "hands over by a release and an acquire");
+    HEIR_BEHIND_WAITERS(Rule.R7_14, "hands over by a release and an acquire"),
+
+    OUTAGE_IS_PERMANENT(Rule.R8_1, "reports a stopped server as a permanent failure"),
+    NEVER_REJOINS(Rule.R8_2, "does not put claims back on a restarted member"),
+    CONFLICT_IS_HELD(Rule.R8_3, "refuses all acquires that overlap in time"),
+    TRUSTS_NOTIFICATIONS(Rule.R8_4, "sleeps until it is notified of a release"),
+    TRUSTS_IDLE_CONNECTIONS(Rule.R8_5, "uses an idle connection without validating it"),
+    RENEWS_ONE_BY_ONE(Rule.R8_6, "needs a round trip for each renewed lease");
 
     /** Judged in real time: by a test with threads, or over the whole run. */
     private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE);
@@ -132,7 +139,8 @@ enum Wrong {
 
     /** Whether scenarios find it, in virtual time; else a test with threads, or the whole run. */
     boolean isFoundByScenarios() {
-        boolean directed = Directed.has(rule) || FaultRules.has(rule) || Unanswered.has(rule);
+        boolean directed =
+                Directed.has(rule) || FaultRules.has(rule) || Unanswered.has(rule) || rule.scope == Rule.Scope.ROUTINE;
         return !REAL.contains(this) && (!directed || this == RELEASES_ALL_NAMES);
     }
 }

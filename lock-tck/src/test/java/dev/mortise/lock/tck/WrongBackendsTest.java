@@ -102,6 +102,9 @@ class WrongBackendsTest {
     }
 
     private static RuleResult inRealTime(Wrong wrong) throws Exception {
+        if (wrong.rule.scope == Rule.Scope.ROUTINE) {
+            return RoutineRulesTest.judge(wrong, wrong.rule);
+        }
         try (Kit kit = new Kit(
                 new SketchStore(Clock.MACHINE, wrong, Duration.ofMillis(3)),
                 Settings.dedicated(Clock.MACHINE, DELAYS, 1, 40, EnumSet.of(wrong.rule)))) {

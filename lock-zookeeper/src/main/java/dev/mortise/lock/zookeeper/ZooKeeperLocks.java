@@ -48,7 +48,7 @@ public final class ZooKeeperLocks {
      *
      * @param client started; what it calls its namespace is the path below which the locks are
      * @param logins as the client itself has them; empty for none
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws IllegalArgumentException if the client was not started
      * @throws LockStoreException if the store cannot be used; says what to do
      */

@@ -7,6 +7,7 @@ import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
@@ -70,6 +71,23 @@ class ZooKeeperFaults implements Faults {
     @Override
     public void heal() {
         networks.forEach(TcpProxy::heal);
+    }
+
+    @Override
+    public Collection<TcpProxy> clientProxies() {
+        return networks;
+    }
+
+    @Override
+    public int restartableMembers() {
+        return cluster == null ? 0 : servers.size();
+    }
+
+    @Override
+    public void restartMember(int member) {
+        servers.get(member).stop();
+        servers.get(member).start();
+        awaitService();
     }
 
     @Override

@@ -8,19 +8,21 @@ import com.google.gson.JsonParser;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
-/** The README's conformance table, which lists the only rules that each store may skip. */
+/** The README's conformance table, which lists the only rules that each store may skip or fail. */
 public final class ConformanceTable {
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
     /** One configuration of a store. */
-    public record Row(String store, String module, int passed, List<String> skipped) {
+    public record Row(String store, String module, int passed, List<String> skipped, List<String> knownFailures) {
         /** Such a run has no client processes, and is not part of plain {@code ./verify}. */
         public boolean usesOwnClient() {
             return store.contains(OwnClientStore.OVER);
@@ -29,10 +31,20 @@ public final class ConformanceTable {
         /** Fails unless the report matches this row and includes generated tests. */
         public void check(JsonObject report) {
             assertThat(rules(report, "failed")).as("%s: broken rules", store).isEmpty();
-            assertThat(rules(report, "skipped"))
+            assertThat(rules(report, "known").keySet())
+                    .as("%s: known failures, against the table in README.md", store)
+                    .isSubsetOf(knownFailures);
+            Map<String, String> untested = rules(report, "skipped");
+            Set<String> held = new HashSet<>(rules(report, "passed").keySet());
+            // The module tier checks the load test, and a known failure may depend on timing.
+            if (untested.remove("8.6", "mortise.tck.skip-load is set")) {
+                held.add("8.6");
+            }
+            knownFailures.forEach(held::remove);
+            assertThat(untested)
                     .as("%s: skipped rules, against the table in README.md", store)
                     .containsOnlyKeys(skipped);
-            assertThat(rules(report, "passed"))
+            assertThat(held)
                     .as("%s: passed rules, against the table in README.md", store)
                     .hasSize(passed);
             JsonObject run = report.getAsJsonObject("run");
@@ -59,12 +71,13 @@ public final class ConformanceTable {
                 .filter(line -> line.startsWith("|"))
                 .skip(2)
                 .map(line -> line.replace("`", "").split(" *\\| *", -1))
-                .map(cells -> new Row(
-                        cells[1],
-                        cells[2],
-                        Integer.parseInt(cells[3]),
-                        RULE.matcher(cells[4]).results().map(MatchResult::group).toList()))
+                .map(cells ->
+                        new Row(cells[1], cells[2], Integer.parseInt(cells[3]), numbers(cells[4]), numbers(cells[5])))
                 .toList();
+    }
+
+    private static List<String> numbers(String cell) {
+        return RULE.matcher(cell).results().map(MatchResult::group).toList();
     }
 
     /** Checks a JSON report against its row and returns the row. Empty if the run judged selected rules only. */
