@@ -78,7 +78,7 @@ final class Outages {
     boolean mustGiveUp(Waiter waiter) {
         Outage outage = outages.get(waiter.name());
         long now = context.now();
-        return waiter.isUnlimited() && outage != null
+        return (waiter.isUnlimited() && outage != null)
                 ? now - Nanos.later(outage.since(), waiter.start()) >= context.outageLimit()
                 : waiter.isOver(now);
     }
