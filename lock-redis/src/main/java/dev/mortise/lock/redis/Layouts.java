@@ -282,11 +282,8 @@ final class Layouts {
         /** The last to be asked. */
         private volatile @Nullable HostAndPort suspect;
 
-        /** The masters of the last response: the seeds may be gone by now. */
+        /** All that were ever seen: the seeds may be gone by now. */
         private volatile Set<HostAndPort> seen = Set.of();
-
-        /** Their replicas, which may be all that is left after a failover. */
-        private volatile Set<HostAndPort> replicas = Set.of();
 
         Cluster(List<HostAndPort> seeds, Asker asker) {
             this.seeds = seeds;
@@ -318,7 +315,6 @@ final class Layouts {
         private AtomicReferenceArray<@Nullable HostAndPort> find() {
             Set<HostAndPort> ask = new LinkedHashSet<>(seen);
             ask.addAll(seeds);
-            ask.addAll(replicas);
             HostAndPort last = suspect;
             if (last != null && ask.remove(last)) {
                 ask.add(last);
@@ -344,11 +340,13 @@ final class Layouts {
         private AtomicReferenceArray<@Nullable HostAndPort> read(HostAndPort from, List<?> ranges) {
             AtomicReferenceArray<@Nullable HostAndPort> all = new AtomicReferenceArray<>(StoredLayout.SLOTS);
             Set<HostAndPort> found = new LinkedHashSet<>();
-            Set<HostAndPort> others = new LinkedHashSet<>();
             for (Object each : ranges) {
                 List<?> range = (List<?>) each;
-                HostAndPort at = address(from, (List<?>) range.get(2));
-                range.stream().skip(3).forEach(replica -> others.add(address(from, (List<?>) replica)));
+                List<?> master = (List<?>) range.get(2);
+                Object host = master.get(0);
+                // A server that does not know its own address leaves it out: it is the one that was asked.
+                String name = host == null || text(host).isEmpty() ? from.getHost() : text(host);
+                HostAndPort at = new HostAndPort(name, ((Long) master.get(1)).intValue());
                 found.add(at);
                 for (int i = ((Long) range.get(0)).intValue(); i <= ((Long) range.get(1)).intValue(); i++) {
                     all.set(i, at);
@@ -361,15 +359,7 @@ final class Layouts {
                         null);
             }
             seen = found;
-            replicas = others;
             return all;
-        }
-
-        private static HostAndPort address(HostAndPort from, List<?> node) {
-            Object host = node.get(0);
-            // A server that does not know its own address leaves it out: it is the one that was asked.
-            String name = host == null || text(host).isEmpty() ? from.getHost() : text(host);
-            return new HostAndPort(name, ((Long) node.get(1)).intValue());
         }
 
         @Override

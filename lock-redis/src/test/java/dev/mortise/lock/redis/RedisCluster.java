@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** A Cluster of masters with a third of the slots each; its names stay usable when one of them is down. */
 public final class RedisCluster implements Store {
@@ -166,7 +167,8 @@ public final class RedisCluster implements Store {
 
     @Override
     public Optional<String> uri() {
-        return Optional.of(masters.stream()
+        // The replicas too, because LEADER_KILLED kills all masters at once.
+        return Optional.of(Stream.concat(masters.stream(), replicas.stream())
                 .map(each -> "127.0.0.1:" + (faults == null ? each.port() : faults.port(each)))
                 .collect(Collectors.joining(",", "redis+cluster://", "")));
     }
