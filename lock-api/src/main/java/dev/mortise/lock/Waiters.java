@@ -117,12 +117,13 @@ final class Waiters {
     /** Ends a wait that never reached the head of its line. It must not report an unavailable store as "held". */
     private void timedOutInLine(Waiter waiter, Set<Waiter> line) {
         Throwable failure = outages.lastFailure(waiter.name());
-        boolean headMayHideOutage = line.iterator().next().state() == Waiter.State.CALLING && context.outageLimit() > 0;
         line.remove(waiter);
         outsideLines.add(waiter);
         if (holds.ownHold(waiter.name()) != null) {
             finish(waiter, Optional.empty(), null);
-        } else if (failure == null && headMayHideOutage) {
+        } else if (failure == null && context.outageLimit() > 0) {
+            // The head may be blocked in a call, or pausing after an old response.
+
             outages.check(waiter.name(), found -> finish(waiter, Optional.empty(), found));
         } else {
             finish(waiter, Optional.empty(), failure);

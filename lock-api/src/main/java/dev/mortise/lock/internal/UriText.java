@@ -146,7 +146,7 @@ public final class UriText {
                 .matcher(settings)
                 .results()
                 .map(MatchResult::group)
-                .filter(setting -> !isSecret(name(setting)))
+                .filter(setting -> !SECRET_NAME.matcher(setting).find())
                 .collect(Collectors.joining());
         return new UriText(baseWithoutPassword().replace("//@", "//"), pairs, open).without(UriText::isSecret);
     }

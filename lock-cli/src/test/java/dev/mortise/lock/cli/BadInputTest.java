@@ -69,7 +69,7 @@ class BadInputTest {
         cases.add(new Case(64, "--wait needs a value", run(new String[] {"x", "--wait"}, touch)));
         cases.add(new Case(64, "is given twice", run(new String[] {"x", "--wait", "1s", "--wait", "2s"}, touch)));
         for (String wait :
-                List.of("-1s", "1", "1.5s", "s", "1 s", "", "\u0661s", "99999999999999999999s", "1S", "1y")) {
+                List.of("-1s", "-1", "1,5s", "s", "1m30", "", "\u0661s", "99999999999999999999s", "P1M", "1y")) {
             cases.add(new Case(64, "wait", run(new String[] {"x", "--wait=" + wait}, touch)));
         }
         for (String lease : List.of("0", "0s", "-5s", "1999ms", "1s")) {
@@ -196,7 +196,7 @@ class BadInputTest {
         password.environment().put("MORTISE_PASSWORD", SECRET);
         Mortise ignored = Mortise.start(folder, password);
         assertThat(ignored.exit()).as(ignored.err()).isZero();
-        assertThat(ignored.err()).isEmpty();
+        assertThat(ignored.err()).contains("MORTISE_PASSWORD is not used").doesNotContain(SECRET);
         Files.delete(folder.resolve("ran"));
         assertRefused(64, "user and password mean nothing", run("x", "-o", "password=" + SECRET));
         ProcessBuilder uri = run("x");

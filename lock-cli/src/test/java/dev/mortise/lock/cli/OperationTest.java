@@ -142,13 +142,16 @@ class OperationTest {
                         .callTimeout(ofSeconds(2))
                         .outageLimit(ofSeconds(1))
                         .build()) {
-            Lease held = holder.lock("x").acquire();
+            List<Lease> held =
+                    List.of(holder.lock("x").acquire(), holder.lock("y").acquire());
+            Future<?> limited = client.lock("y").tryAcquireAsync(ofSeconds(5));
             Future<?> unlimited = client.lock("x").tryAcquireAsync(ChronoUnit.FOREVER.getDuration());
             assertThat(client.lock("x").tryAcquire(Duration.ofMillis(500))).isEmpty();
-            assertThat(held.isHeld()).isTrue();
+            assertThat(held).allMatch(Lease::isHeld);
             store.kill().run();
             assertFails(client.lock("x").tryAcquireAsync(Duration.ofMillis(1)), true);
             assertFails(unlimited, true);
+            assertFails(limited, true);
         }
     }
 
