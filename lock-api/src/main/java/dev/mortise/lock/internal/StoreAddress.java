@@ -4,12 +4,14 @@ import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
+import java.io.File;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
@@ -20,6 +22,8 @@ import java.util.stream.Collectors;
 public final class StoreAddress {
     private static final String FILE = "-file";
     private static final Set<String> LOGIN = Set.of("user", "password");
+    private static final Set<String> ALSO_OF_H2 = Set.of("user", "password", "schema");
+    private static final Pattern OPTION_IN_PATH = Pattern.compile("[;&] *[\\w.-]+ *=[^@]*$");
 
     /** Other drivers have URLs of their own syntax, which stay untouched. */
     private static final Set<String> OWN_JDBC = Set.of("jdbc:sqlite", "jdbc:h2", "jdbc:postgresql", "jdbc:mariadb");
@@ -54,7 +58,7 @@ public final class StoreAddress {
     private final StoreUri parsed;
 
     /**
-     * Does no I/O.
+     * Neither connects nor reads password files.
      *
      * @throws IllegalArgumentException if the URI cannot be read; the message shows no secret
      */
@@ -73,7 +77,10 @@ public final class StoreAddress {
         } else if (scheme.startsWith("jdbc:")) {
             text = uri;
         } else {
-            requireSeparators(given, known);
+            // Another author's backend may have its own syntax for paths.
+            if (provider.map(StoreAddress::isOurs).orElse(true)) {
+                requireSeparators(given, known);
+            }
             if (provider.isPresent()) {
                 requireKnownAfterSecret(given, known);
             }
@@ -147,15 +154,23 @@ public final class StoreAddress {
     /** An option behind a wrong separator would become part of the path, and so name another store. */
     private static void requireSeparators(UriText uri, Set<String> known) {
         uri.requireSecretsInPlace();
-        String base = uri.baseWithoutPassword();
-        for (String name : known) {
-            if (base.contains(";" + name + "=")
-                    || base.contains("&" + name + "=")
-                    || uri.settings().contains("?" + name + "=")) {
-                throw UriText.invalid("option " + name
-                        + " follows a wrong separator; write ?name=value&name=value directly after the path");
-            }
+        boolean inPath = OPTION_IN_PATH.matcher(uri.baseWithoutPassword()).find() && !isExistingSqliteFile(uri);
+        boolean inSettings = known.stream()
+                .anyMatch(name -> uri.settings().contains("?" + name + "=")
+                        || (!ALSO_OF_H2.contains(name) && uri.settings().contains(";" + name + "=")));
+        if (inPath || inSettings) {
+            throw UriText.invalid(
+                    "an option follows a wrong separator; write ?name=value&name=value directly after the path");
         }
+    }
+
+    /** Such a store may be in use, however it got its name. */
+    private static boolean isExistingSqliteFile(UriText uri) {
+        return uri.scheme().equals("jdbc:sqlite") && new File(uri.base().substring("jdbc:sqlite:".length())).isFile();
+    }
+
+    private static boolean isOurs(BackendProvider provider) {
+        return provider.getClass().getName().startsWith("dev.mortise.lock.");
     }
 
     /** The usual error would name the option, which may be the rest of a password. */

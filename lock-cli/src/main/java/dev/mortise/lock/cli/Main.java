@@ -133,7 +133,7 @@ final class Main {
         if (uri == null) {
             throw new Failure(Failure.USAGE, "name the servers: mortise init redlock://HOST:PORT,HOST:PORT,HOST:PORT");
         }
-        Store store = Store.of(uri, parsed).withEnvironmentLogin();
+        Store store = Store.of(uri, parsed).withoutClientOptions().withEnvironmentLogin();
         RedlockLocks.initialise(store.uri, store.options).forEach(System.out::println);
         return 0;
     }
@@ -143,7 +143,7 @@ final class Main {
         if (uri == null && Store.fromEnvironment() == null) {
             throw new Failure(Failure.USAGE, "name the store: mortise tck URI");
         }
-        Store store = Store.of(uri, parsed);
+        Store store = Store.of(uri, parsed).withoutClientOptions();
         // The variables are the fence's login. Of the stores, only database servers and Redlock share it.
         boolean fenceOnly = parsed.hasMatchedOption("--fence")
                 && !parsed.<String>matchedOptionValue("--fence", "").startsWith("jdbc:sqlite:")

@@ -13,6 +13,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
@@ -120,6 +121,16 @@ final class Store {
         String file = login.get("password-file");
         login.putAll(options);
         return new Store(uri, login, file == null ? inherited : inherited.with("password-file", file), isDefault);
+    }
+
+    /** For {@code tck} and {@code init}, which must accept the URI that a deployment's clients use. */
+    Store withoutClientOptions() {
+        UriText text = UriText.of(uri);
+        List<String> unused = Stream.of("lease", "label", "outage-limit", "token-epoch")
+                .filter(text.names()::contains)
+                .toList();
+        unused.forEach(name -> Text.complain("warning: option " + name + " does not apply to this command"));
+        return new Store(text.without(unused::contains).text(), options, inherited, isDefault);
     }
 
     private boolean gives(String setting) {

@@ -92,6 +92,12 @@ class SettingsTest {
         assertThat(run(64, "tck").err()).contains("name the store");
     }
 
+    @Test
+    void kitTakesTheUriOfADeploymentsClients() throws Exception {
+        assertThat(run(69, "tck jdbc:sqlite:none/a.db?token-epoch=1").err())
+                .contains("token-epoch does not apply", "does not exist");
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"jdbc:sqlite:typo.db", "jdbc:h2:./typo"})
     void statusCreatesNoStore(String uri) throws Exception {

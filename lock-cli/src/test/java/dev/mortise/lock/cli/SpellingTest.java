@@ -7,8 +7,12 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -45,6 +49,12 @@ class SpellingTest {
         assertThat(uri.options()).isEqualTo(Map.of("strategy", "table"));
     }
 
+    @Test
+    void existingFileKeepsItsOddName(@TempDir Path folder) throws IOException {
+        String uri = "jdbc:sqlite:" + Files.createFile(folder.resolve("a.db;lease=5m"));
+        assertThat(read(uri).verbatim()).isEqualTo(uri);
+    }
+
     @ParameterizedTest
     @CsvSource(
             delimiter = '|',
@@ -54,6 +64,8 @@ class SpellingTest {
                 "jdbc:sqlite:/none/a.db?lease=5m&lease=6m | given twice",
                 "jdbc:h2:tcp://127.0.0.1:1/a?typo=1 | unknown option",
                 "jdbc:h2:tcp://127.0.0.1:1/a;USER=sa?lease=5m | directly after the path",
+                "jdbc:sqlite:/none/a.db;busy_timeout=5 | ?name=value",
+                "jdbc:h2:tcp://127.0.0.1:1/a;strategy=table | ?name=value",
                 "sqlite:/none/a.db | jdbc:sqlite:file",
                 "redis://127.0.0.1:1?lease=30 | 30s",
                 "redis://127.0.0.1:1?sentinel-password=a | redis+sentinel only",

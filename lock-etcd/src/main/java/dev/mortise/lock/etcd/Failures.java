@@ -63,7 +63,8 @@ final class Failures {
             return new StaleToken(server + " does not know this client any more: " + said, failure);
         }
         if (lower.contains("user name is empty")) {
-            return answered(server, said, "set the options user and password, or password-file", failure);
+            return answered(
+                    server, said, "give user and password (or password-file) in the URI or as options", failure);
         }
         if (lower.contains("authentication failed")) {
             return answered(server, said, "check user and password", failure);

@@ -203,7 +203,7 @@ class MariaDbProviderTest {
                 .hasMessageContaining("check that the server runs")
                 .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
         assertThatThrownBy(() -> open("jdbc:mariadb://127.0.0.1:port/db", options))
-                .isInstanceOf(LockStoreException.class)
+                .isInstanceOf(IllegalArgumentException.class)
                 .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
         assertThatThrownBy(() -> open(server.url("nosuchdb"), Map.of("user", "test")))
                 .isInstanceOf(LockStoreException.class)

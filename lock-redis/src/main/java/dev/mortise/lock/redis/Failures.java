@@ -74,7 +74,7 @@ final class Failures {
             case "OOM" -> "give it more memory (maxmemory)";
             case "MISCONF" -> "see in its log why it cannot write to its disk";
             case "BUSY" -> "find the script that keeps it busy (SCRIPT KILL ends it)";
-            case "NOAUTH", "WRONGPASS" -> "set the options user and password, or password-file";
+            case "NOAUTH", "WRONGPASS" -> "give user and password (or password-file) in the URI or as options";
             case "NOPERM" -> "give its user the rights listed in docs/stores/redis.md";
             case "WRONGTYPE" -> "something else than Mortise uses its keys: choose another prefix";
             case "MOVED", "ASK", "CROSSSLOT" -> "it belongs to a Cluster: use redis+cluster://";

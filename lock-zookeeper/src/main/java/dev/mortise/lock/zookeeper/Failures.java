@@ -41,7 +41,7 @@ final class Failures {
                                 + " password";
                     case AUTHFAILED -> "check the options user and password, or password-file";
                     case INVALIDACL, SESSIONCLOSEDREQUIRESASLAUTH ->
-                        "set the options user and password, or password-file";
+                        "give user and password (or password-file) in the URI or as options";
                     case NONODE -> "somebody has removed it: try again";
                     case QUOTAEXCEEDED -> "raise the quota, or lock fewer names at a time";
                     case NOTREADONLY -> "it has lost the other servers: try again when they are back";
