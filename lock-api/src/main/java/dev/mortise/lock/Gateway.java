@@ -30,7 +30,7 @@ interface Gateway {
 
     void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done);
 
-    /** A read that shows whether the store responds. */
+    /** A read that shows whether the store responds. The default is for scripted stores, which have no reads. */
     default void ping(String name, Executor on, Answer<Boolean> done) {
         on.execute(() -> done.come(true, null));
     }
@@ -49,6 +49,11 @@ interface Gateway {
     interface Call {
         /** Asks it to come back early; it still answers. */
         void interrupt();
+
+        /** The same, even on the user's own thread: for a close that cannot close the backend yet. */
+        default void abort() {
+            interrupt();
+        }
     }
 
     /** The real one: a backend's blocking calls. */
@@ -70,11 +75,8 @@ interface Gateway {
                     () -> backend.acquire(claim, patience),
                     on instanceof Workers.Here here && here.isCallingThread(),
                     done);
-            // A thread that waits for its own acquire is interrupted by its owner alone, so there is nothing to pass
-            // on.
-            boolean own = on instanceof Workers.Here here && here.isCallingThread();
             on.execute(call);
-            return own ? () -> {} : call;
+            return call;
         }
 
         @Override
@@ -124,9 +126,9 @@ interface Gateway {
         }
 
         /**
-         * Interrupts the thread of the call only while it is in the call, so that no interrupt strays elsewhere; never a
-         * thread of the user's, which only its owner interrupts. A call that has not begun when it is interrupted is not
-         * sent any more: its undo may be on its way.
+         * Interrupts the thread of the call only while it is in the call, so that no interrupt strays elsewhere. Only
+         * {@link #abort} interrupts a user's thread. A call that has not begun by then is not sent, because its undo may
+         * be on its way.
          */
         private static final class Interruptible implements Runnable, Call {
             private final Question<Attempt> call;
@@ -134,6 +136,9 @@ interface Gateway {
             private final boolean usersThread;
             private @Nullable Thread thread;
             private boolean interrupted;
+
+            /** Whether this class set the thread's interrupt flag, and so must clear it. */
+            private boolean signalled;
 
             Interruptible(Question<Attempt> call, boolean usersThread, Answer<Attempt> done) {
                 this.call = call;
@@ -164,15 +169,23 @@ interface Gateway {
 
             private synchronized void leave() {
                 thread = null;
-                if (interrupted && !usersThread) {
+                if (signalled) {
                     Thread.interrupted();
                 }
             }
 
             @Override
-            public synchronized void interrupt() {
+            public void interrupt() {
+                if (!usersThread) {
+                    abort();
+                }
+            }
+
+            @Override
+            public synchronized void abort() {
                 interrupted = true;
-                if (thread != null && !usersThread) {
+                if (thread != null && !thread.isInterrupted()) {
+                    signalled = true;
                     thread.interrupt();
                 }
             }

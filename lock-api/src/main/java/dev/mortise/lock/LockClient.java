@@ -161,7 +161,8 @@ public final class LockClient implements AutoCloseable {
         if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
             throw new IllegalArgumentException(
                     "lease " + lease + " is shorter than four call timeouts of " + callTimeout
-                            + ", so that a renewal could not be tried again; ask for a longer lease, or set the option call-timeout to at most "
+                            + ", so that a renewal could not be tried again; ask for a longer lease, or set the option"
+                            + " call-timeout to at most "
                             + lease.dividedBy(4));
         }
     }

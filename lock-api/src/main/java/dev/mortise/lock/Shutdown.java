@@ -67,13 +67,18 @@ final class Shutdown {
                 return;
             }
             context.markClosed();
-            waiters.close();
+            List<Waiter> ended = waiters.close();
             context.alarms().clear();
             handover.close();
             for (Hold hold : holds.close()) {
                 all.add(releaseWhenStopped(hold, awaited));
             }
-            // A body without a hold is releasing its lease, or has lost it.
+            if (!allOf(all).isDone()) {
+                // Closing the backend would end their calls, but that has to wait, perhaps for one of these very
+                // threads.
+                ended.forEach(Waiter::abortCall);
+            }
+            // A body's release that is in flight needs the backend too.
             bodies.forEach((hold, body) -> {
                 if (hold.state() == Hold.State.RELEASED && !isCaller(body)) {
                     awaited.add(body.returned());

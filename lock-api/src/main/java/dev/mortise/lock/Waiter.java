@@ -182,6 +182,12 @@ final class Waiter {
         }
     }
 
+    void abortCall() {
+        if (call != null) {
+            call.abort();
+        }
+    }
+
     /** Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. */
     void abandonCall(Undos undos) {
         Claim sent = claim;

@@ -123,7 +123,6 @@ final class Waiters {
             finish(waiter, Optional.empty(), null);
         } else if (failure == null && context.outageLimit() > 0) {
             // The head may be blocked in a call, or pausing after an old response.
-
             outages.check(waiter.name(), found -> finish(waiter, Optional.empty(), found));
         } else {
             finish(waiter, Optional.empty(), failure);
@@ -415,14 +414,15 @@ final class Waiters {
         }
     }
 
-    /** Ends all waits, for good. */
-    void close() {
+    /** Ends all waits, for good. Returns the waiters, whose threads may still be in a call to the store. */
+    List<Waiter> close() {
         List<Waiter> all = new ArrayList<>(outsideLines);
         lines.values().forEach(all::addAll);
         for (Waiter waiter : all) {
             waiter.interruptCall();
             finish(waiter, Optional.empty(), context.closedException());
         }
+        return all;
     }
 
     int size(String name) {

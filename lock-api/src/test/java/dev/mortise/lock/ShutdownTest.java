@@ -84,6 +84,24 @@ class ShutdownTest {
     }
 
     @Test
+    void waitInsideABodyEndsAlthoughTheBackendIsStillOpen() {
+        LockClient client = client(ofSeconds(600));
+        new Thread(() -> {
+                    await().until(() -> store.patiences.size() == 2);
+                    client.close();
+                })
+                .start();
+        assertThatThrownBy(() -> client.lock("a").run(lease -> {
+                    store.blocks = true;
+                    client.lock("b").acquire().close();
+                }))
+                .isInstanceOf(IllegalStateException.class)
+                .hasMessageContaining("closed");
+        assertThat(Thread.interrupted()).isFalse();
+        await().until(() -> store.closed);
+    }
+
+    @Test
     void bodyThatClosesItsClientKeepsTheClaimUntilTheDeadline() {
         VirtualTime time = new VirtualTime();
         FlakyBackend virtual = new FlakyBackend(new InMemoryBackend(time));

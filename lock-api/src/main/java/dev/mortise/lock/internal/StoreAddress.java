@@ -199,11 +199,11 @@ public final class StoreAddress {
         StoreUri address = StoreUri.parse(uri.base(), Map.of());
         address.user().ifPresent(user -> add("user", user));
         address.password().ifPresent(password -> add("password", password));
-        LOGIN.forEach(name -> uri.get(name).ifPresent(value -> add(name, value)));
+
         String hosts = address.hosts().stream().map(StoreUri.Host::toString).collect(Collectors.joining(","));
         int path = uri.base().indexOf('/', uri.scheme().length() + "://".length());
-        return uri.without(LOGIN::contains)
-                .withBase(scheme + "://" + hosts + (path < 0 ? "/" : uri.base().substring(path)));
+        return uri.withBase(
+                scheme + "://" + hosts + (path < 0 ? "/" : uri.base().substring(path)));
     }
 
     /** The login stays in the URL, because each driver decodes it in its own way. */

@@ -17,6 +17,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Timeout;
@@ -110,11 +111,18 @@ class OperationTest {
         try (SecuredStore store = SecuredStore.start(kind);
                 LockClient rival = client(store).build()) {
             LockClient closing = client(store).build();
+            Lease other = rival.lock("y").acquire();
+            FutureTask<Lease> wait = new FutureTask<>(closing.lock("y")::acquire);
+            new Thread(wait).start();
+            assertThat(closing.lock("y").tryAcquire(Duration.ofMillis(300))).isEmpty();
             assertThatThrownBy(() -> closing.lock("x").run(lease -> {
                         Thread closer = new Thread(closing::close);
                         closer.start();
                         closer.join();
                         assertThat(lease.lost()).isCompleted();
+                        assertThatThrownBy(() -> wait.get(10, TimeUnit.SECONDS))
+                                .hasCauseInstanceOf(IllegalStateException.class);
+                        assertThat(other.release()).isTrue();
                         assertThat(rival.lock("x").tryAcquire(Duration.ofMillis(700)))
                                 .isEmpty();
                     }))

@@ -77,7 +77,7 @@ class SecretProperties {
         return !(login && scheme.contains("sqlite")) && !(inAuthority && password.contains("@"));
     }
 
-    @Property(tries = 2000)
+    @Property(tries = 5000)
     void noPartOfAPasswordIsShown(@ForAll("uris") String uri) {
         ByteArrayOutputStream shown = new ByteArrayOutputStream();
         StreamHandler log = new StreamHandler(shown, new SimpleFormatter());
