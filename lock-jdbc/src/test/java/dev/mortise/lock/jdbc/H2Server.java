@@ -52,6 +52,10 @@ public final class H2Server implements DatabaseServer {
         process.kill();
     }
 
+    void stop() {
+        process.stop("TERM");
+    }
+
     @Override
     public void close() {
         process.close();

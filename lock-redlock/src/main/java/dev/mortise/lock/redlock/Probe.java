@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Silence;
 import dev.mortise.lock.spi.BackendContext;
 import java.time.Duration;
@@ -68,12 +69,15 @@ final class Probe {
             if (!last) {
                 return false;
             }
-            throw new LockStoreException(
-                    store,
-                    tried + ": " + answers + " of " + nodes.size() + " servers answered, no majority (" + silent + ")",
-                    "check that the servers run and can be reached, and user and password",
-                    false,
-                    null);
+            throw new StoreFailure(
+                            Failures.isPermanent(silent.toString())
+                                    ? StoreFailure.Kind.OTHER
+                                    : StoreFailure.Kind.UNAVAILABLE,
+                            answers + " of " + nodes.size() + " servers answered, no majority (" + silent + ")",
+                            "check that the servers run and can be reached, and user and password",
+                            false,
+                            null)
+                    .toException(store, tried);
         }
         if (answers < nodes.size()) {
             System.getLogger("dev.mortise.lock.redlock")
