@@ -174,6 +174,10 @@ public final class ServerProcess implements AutoCloseable {
         if (!isAlive()) {
             return;
         }
+        if (process.children().findAny().isPresent()) {
+            // A child forked after the listing would survive, and PostgreSQL would then refuse to start.
+            Faults.signal("STOP", pid());
+        }
         List<ProcessHandle> all = processes();
         all.forEach(ProcessHandle::destroyForcibly);
         Deadline deadline = Deadline.after(Duration.ofMinutes(1));
