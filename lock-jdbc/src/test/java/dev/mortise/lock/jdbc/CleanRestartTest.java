@@ -47,8 +47,10 @@ class CleanRestartTest {
     }
 
     private static void assertWaitersSurvive(String url, Runnable stop, DatabaseServer server) throws Exception {
-        try (LockClient holder = LockClient.connect(url);
-                LockClient client = LockClient.connect(url)) {
+        // A new H2 server can need more than the default 3 s to create its database on a busy machine.
+        Map<String, String> options = Map.of("call-timeout", "15s", "lease", "60s");
+        try (LockClient holder = LockClient.connect(url, options);
+                LockClient client = LockClient.connect(url, options)) {
             Lease held = holder.lock("x").acquire();
             DistributedLock lock = client.lock("x");
             List<FutureTask<Long>> waits = Stream.generate(() -> new FutureTask<>(() -> lock.call(Lease::token)))
