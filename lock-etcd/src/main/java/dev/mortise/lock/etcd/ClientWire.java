@@ -419,7 +419,7 @@ final class ClientWire implements Wire {
 
     /** Whether its user may read here; where its servers are, and so of which version, only the client knows. */
     @Override
-    public boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
+    public void probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
         Object unused = call(
                 () -> client.getKVClient()
                         .get(
@@ -430,6 +430,5 @@ final class ClientWire implements Wire {
                                         .withKeysOnly(true)
                                         .build()),
                 limit);
-        return false;
     }
 }

@@ -33,8 +33,7 @@ import java.util.function.Consumer;
  */
 final class EtcdBackend implements LockBackend, ServerVersions {
 
-    /** Of servers without faults that are known. */
-    static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1), true);
+    static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1));
 
     /** Opening has at least so long: a JVM that is new loads all of gRPC in it. */
     private static final Duration OPENING = Duration.ofSeconds(10);
@@ -69,11 +68,11 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         boolean fine = false;
         try (Deadline limit =
                 Deadline.uninterruptible(settings.budget().compareTo(OPENING) < 0 ? OPENING : settings.budget())) {
-            boolean failsOver = wire.probe(settings.prefix(), limit);
+            wire.probe(settings.prefix(), limit);
             // Says how short a lease can be, and that a majority is there to write.
             Wire.Granted shortest = wire.grant(1, limit);
             Future<?> unused = wire.revokeSoon(shortest.id());
-            guarantees = guarantees(Duration.ofSeconds(shortest.seconds()), failsOver);
+            guarantees = guarantees(Duration.ofSeconds(shortest.seconds()));
             fine = true;
             return this;
         } catch (StoreFailure e) {
@@ -87,14 +86,11 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         }
     }
 
-    /** @param failsOver whether a leader that was stopped leaves the leases of the next one alone */
-    private static Guarantees guarantees(Duration shortest, boolean failsOver) {
+    private static Guarantees guarantees(Duration shortest) {
         // Not a restart without data: of all servers it loses everything, and of one it is not a member any more.
         Set<StoreEvent> events = EnumSet.complementOf(EnumSet.of(StoreEvent.RESTART_WITHOUT_DATA));
         StoreEvent[] tokens = events.toArray(StoreEvent[]::new);
-        if (!failsOver) {
-            events.remove(StoreEvent.FAILOVER);
-        }
+        events.remove(StoreEvent.FAILOVER);
         return Guarantees.builder(Consistency.CONSENSUS)
                 .exclusionSurvives(events.toArray(StoreEvent[]::new))
                 .tokensSurvive(tokens)

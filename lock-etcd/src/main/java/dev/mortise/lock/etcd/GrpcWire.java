@@ -342,8 +342,8 @@ final class GrpcWire implements Wire {
     }
 
     @Override
-    public boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
-        return probe.run(prefix, limit);
+    public void probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
+        probe.run(prefix, limit);
     }
 
     @Override

@@ -21,16 +21,10 @@ import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /** Checks at connect that the servers form one cluster, which versions they run, and that the user may read. */
 final class Probe {
     private static final Logger LOG = System.getLogger(Probe.class.getName());
-
-    /** The first versions with the fix for etcd's issue 15247. */
-    private static final int[] REPAIRED_3_4 = {3, 4, 31};
-
-    private static final int[] REPAIRED_3_5 = {3, 5, 13};
 
     private final Set<String> versions = java.util.concurrent.ConcurrentHashMap.newKeySet();
     private final Connections connections;
@@ -39,8 +33,8 @@ final class Probe {
         this.connections = connections;
     }
 
-    /** Returns whether all reached servers have that fix. Warns of unreachable servers; fails if none responds. */
-    boolean run(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
+    /** Warns of unreachable servers, and fails if none responds. */
+    void run(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
         // One attempt per server, so that an outage is reported at once.
         connections.logIn(connections.servers().size(), limit);
         Deadline most = limit.part(limit.left() / 4 * 3);
@@ -65,7 +59,7 @@ final class Probe {
         List<Server> reached = new ArrayList<>();
         List<String> unreached = new ArrayList<>();
         long cluster = 0;
-        boolean repaired = true;
+
         for (Map.Entry<Server, Future<StatusResponse>> one : asked.entrySet()) {
             Server server = one.getKey();
             try {
@@ -73,7 +67,7 @@ final class Probe {
                 if (answer == null) {
                     throw Failures.late(server.shown(), false, null);
                 }
-                repaired &= isRepaired(server, answer.getVersion());
+                checkVersion(server, answer.getVersion());
                 long its = answer.getHeader().getClusterId();
                 if (!reached.isEmpty() && its != cluster) {
                     throw new StoreFailure(
@@ -90,7 +84,7 @@ final class Probe {
                 if (!trouble.isConnectionFailure()) {
                     // A user without the right to read the status may still lock.
                     LOG.log(Level.WARNING, connections.shown() + ": version not checked: " + trouble.getMessage());
-                    repaired = false;
+
                     reached.add(server);
                     continue;
                 }
@@ -122,7 +116,6 @@ final class Probe {
                         .build(),
                 true,
                 limit);
-        return repaired;
     }
 
     Set<String> versions() {
@@ -141,44 +134,10 @@ final class Probe {
         }
     }
 
-    private boolean isRepaired(Server server, String version) throws StoreFailure {
-        int[] has = version(version);
-        if (has == null) {
-            LOG.log(
-                    Level.WARNING,
-                    connections.shown() + ": " + server.shown() + " is of a version that is none: " + version);
-            return false;
-        }
-        if (before(has, new int[] {3, 4, 0})) {
+    private void checkVersion(Server server, String version) throws StoreFailure {
+        if (version.matches("([0-2]|3\\.[0-3])\\..*")) {
             throw new StoreFailure(server.shown() + " is of version " + version, "use etcd 3.4 or later", false, null);
         }
-        if (versions.add("etcd " + version) && isFaulty(has)) {
-            LOG.log(
-                    Level.WARNING,
-                    connections.shown() + ": " + server.shown() + " is of version " + version
-                            + ", in which a leader that was stopped"
-                            + " or slow can end leases of a later one early, so that two hold a lock until the older"
-                            + " renews. Use 3.4.31, 3.5.13, or later");
-        }
-        return !isFaulty(has);
-    }
-
-    /** The first three numbers, or null. */
-    static int @Nullable [] version(String text) {
-        java.util.regex.Matcher m = java.util.regex.Pattern.compile("(\\d{1,6})\\.(\\d{1,6})\\.(\\d{1,6}).*")
-                .matcher(text);
-        return m.matches()
-                ? new int[] {Integer.parseInt(m.group(1)), Integer.parseInt(m.group(2)), Integer.parseInt(m.group(3))}
-                : null;
-    }
-
-    /** Whether an old leader may still revoke leases: etcd's issue 15247. */
-    static boolean isFaulty(int[] version) {
-        return before(version, REPAIRED_3_4)
-                || (!before(version, new int[] {3, 5, 0}) && before(version, REPAIRED_3_5));
-    }
-
-    private static boolean before(int[] one, int[] other) {
-        return java.util.Arrays.compare(one, other) < 0;
+        versions.add("etcd " + version);
     }
 }

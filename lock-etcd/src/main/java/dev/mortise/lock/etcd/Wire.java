@@ -202,12 +202,8 @@ interface Wire extends AutoCloseable {
         return null;
     }
 
-    /**
-     * What is looked at once, when the store is opened.
-     *
-     * @return whether all servers that were reached are known to leave the leases of a new leader alone
-     */
-    boolean probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException;
+    /** Checks the store at connect. */
+    void probe(String prefix, Deadline limit) throws StoreFailure, InterruptedException;
 
     /** The server versions that {@link #probe} found. */
     default Set<String> versions() {

@@ -13,7 +13,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
-import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -838,27 +837,5 @@ class EtcdBackendTest {
                         .isPresent();
             }
         }
-    }
-
-    @Test
-    void versionsBeforeTheRepairAreKnown() {
-        assertThat(Probe.isFaulty(Probe.version("3.4.23"))).isTrue();
-        assertThat(Probe.isFaulty(Probe.version("3.4.31"))).isFalse();
-        assertThat(Probe.isFaulty(Probe.version("3.5.12"))).isTrue();
-        assertThat(Probe.isFaulty(Probe.version("3.5.13"))).isFalse();
-        assertThat(Probe.isFaulty(Probe.version("3.6.0-rc.1"))).isFalse();
-        assertThat(Probe.version("not one")).isNull();
-    }
-
-    /** What such a version does when a leader is stopped, and goes on, the kit shows. */
-    @Test
-    void aChangeOfLeaderIsPromisedForRepairedVersionsOnly() throws Exception {
-        int[] version = Probe.version(store.server.version());
-        try (EtcdBackend backend = direct()) {
-            assertThat(backend.guarantees().exclusionSurvives().contains(StoreEvent.FAILOVER))
-                    .isEqualTo(!Probe.isFaulty(version));
-            assertThat(backend.guarantees().tokensSurvive()).contains(StoreEvent.FAILOVER);
-        }
-        assertThat(EtcdBackend.GUARANTEES.exclusionSurvives()).contains(StoreEvent.FAILOVER);
     }
 }

@@ -118,14 +118,10 @@ class EtcdFaultTest {
         load.awaitService(SERVICE);
     }
 
-    /**
-     * Where etcd has the fault of issue 15247, the one that was frozen ends leases of the next leader when it goes on, so that a
-     * claim can be gone before its holder's deadline, and another one granted. That is why a change of leader is then not declared
-     * ({@link EtcdBackendTest#aChangeOfLeaderIsPromisedForRepairedVersionsOnly}). Tokens tell the two apart all the same.
-     */
+    /** A resumed leader can revoke leases that its successor has renewed. */
     @Test
     void theLeaderIsFrozenForLongerThanAnElection() throws Exception {
-        leasesMayEndEarly = Probe.isFaulty(Probe.version(cluster.member(0).version()));
+        leasesMayEndEarly = true;
         load();
         EtcdServer leader = cluster.member(cluster.leader());
         leader.freeze();

@@ -495,9 +495,7 @@ class ProofTest {
         }
 
         @Override
-        public boolean probe(String prefix, Deadline limit) {
-            return true;
-        }
+        public void probe(String prefix, Deadline limit) {}
 
         @Override
         public boolean isClosed() {
