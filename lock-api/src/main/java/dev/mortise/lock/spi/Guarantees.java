@@ -22,6 +22,7 @@ public final class Guarantees {
     private final UnaryOperator<Duration> freedWithin;
     private final boolean fair;
     private final boolean claimPerLease;
+    private final boolean quarantines;
     private final boolean outlivesClient;
 
     private Guarantees(Builder b) {
@@ -34,6 +35,7 @@ public final class Guarantees {
         freedWithin = declared(b.freedWithin, "freedWithin");
         fair = b.fair;
         claimPerLease = b.claimPerLease;
+        quarantines = b.quarantines;
         outlivesClient = b.outlivesClient;
     }
 
@@ -80,6 +82,15 @@ public final class Guarantees {
     /** The time, from its last renewal's arrival, within which a claim of this lease ends by itself. */
     public Duration freedWithin(Duration lease) {
         return freedWithin.apply(lease);
+    }
+
+    /**
+     * Whether the lock stays closed for a while after a claim has ended without its client, as after a crash. The
+     * first acquire that finds such a claim is then refused, however late it comes, and the lock is free within {@link
+     * #freedWithin} of that acquire. For stores that cannot tell an expired claim from one that was ended early.
+     */
+    public boolean quarantines() {
+        return quarantines;
     }
 
     /**
@@ -130,6 +141,7 @@ public final class Guarantees {
         private @Nullable UnaryOperator<Duration> freedWithin;
         private boolean fair;
         private boolean claimPerLease;
+        private boolean quarantines;
         private boolean outlivesClient;
 
         private Builder(Consistency consistency) {
@@ -173,6 +185,11 @@ public final class Guarantees {
 
         public Builder claimPerLease(boolean claimPerLease) {
             this.claimPerLease = claimPerLease;
+            return this;
+        }
+
+        public Builder quarantines(boolean quarantines) {
+            this.quarantines = quarantines;
             return this;
         }
 

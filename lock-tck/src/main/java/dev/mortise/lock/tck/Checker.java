@@ -39,6 +39,7 @@ final class Checker {
     private final List<Event> faults;
     private final Predicate<String> forgets;
     private final long grace;
+    private final boolean quarantines;
     private final List<Finding> findings = new ArrayList<>();
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
 
@@ -100,12 +101,18 @@ final class Checker {
         }
     }
 
-    private Checker(List<Event> events, LongUnaryOperator freedWithin, Predicate<String> forgets, long grace) {
+    private Checker(
+            List<Event> events,
+            LongUnaryOperator freedWithin,
+            boolean quarantines,
+            Predicate<String> forgets,
+            long grace) {
         this.events = events;
         this.holds = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
         this.faults = events.stream().filter(e -> e.op() == Op.FAULT).toList();
         this.forgets = forgets;
         this.grace = grace;
+        this.quarantines = quarantines;
         // As clocks of different speed see it.
         this.freedWithin = lease -> {
             long freed = freedWithin.applyAsLong(lease);
@@ -125,8 +132,8 @@ final class Checker {
      *
      * @param freedWithin as declared, in nanoseconds
      */
-    static Verdict check(History history, LongUnaryOperator freedWithin) {
-        return check(history, freedWithin, fault -> false, Duration.ZERO);
+    static Verdict check(History history, LongUnaryOperator freedWithin, boolean quarantines) {
+        return check(history, freedWithin, quarantines, fault -> false, Duration.ZERO);
     }
 
     /**
@@ -136,8 +143,13 @@ final class Checker {
      * @param forgets whether the store may know again what had ended before this fault, or no more what it granted
      * @param grace how much later may be carried out what was on its way at the end of the fault
      */
-    static Verdict check(History history, LongUnaryOperator freedWithin, Predicate<String> forgets, Duration grace) {
-        Checker checker = new Checker(history.events(), freedWithin, forgets, grace.toNanos());
+    static Verdict check(
+            History history,
+            LongUnaryOperator freedWithin,
+            boolean quarantines,
+            Predicate<String> forgets,
+            Duration grace) {
+        Checker checker = new Checker(history.events(), freedWithin, quarantines, forgets, grace.toNanos());
         checker.check();
         for (String failure : history.failures()) {
             checker.find(Rule.R0_4, failure);
@@ -778,6 +790,9 @@ final class Checker {
                 }
             }
             tried(Rule.R1_2);
+            if (excuse == null && quarantines && isQuarantined(e)) {
+                continue;
+            }
             if (excuse == null && endedMeanwhile != null) {
                 triedToWait(endedMeanwhile, e);
                 find(
@@ -805,6 +820,18 @@ final class Checker {
                 }
             }
         }
+    }
+
+    private boolean isQuarantined(Event refusal) {
+        return byName.getOrDefault(refusal.name(), List.of()).stream()
+                .anyMatch(life -> life.end != End.REFUSED
+                        && life.first.invoked() <= refusal.returned()
+                        && Quarantines.excuse(
+                                events,
+                                refusal,
+                                life.first.invoked(),
+                                life.possibleEnd,
+                                freedWithin.applyAsLong(life.first.lease())));
     }
 
     /** That a lock was got shows that it had been given up as it should. */

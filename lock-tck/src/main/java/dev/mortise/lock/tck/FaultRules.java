@@ -237,6 +237,7 @@ final class FaultRules {
             Verdict verdict = Checker.check(
                     part,
                     lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
+                    guarantees.quarantines(),
                     forgets(guarantees),
                     Ordeal.grace(settings.delays()));
             count(verdict, befell);

@@ -338,8 +338,12 @@ final class Report {
                 freed.add(one);
             }
             declared.put("freed", freed);
+            declared.put("quarantines", g.quarantines());
         }
         if (page) {
+            if (g.quarantines()) {
+                declared.put("after a crash", "closed for up to that long again, from the next acquire");
+            }
             declared.put("fair", g.fair() ? "yes" : "no");
             declared.put("outlives its client", g.outlivesClient() ? "yes" : "no");
         } else {

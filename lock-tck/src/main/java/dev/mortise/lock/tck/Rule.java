@@ -87,7 +87,7 @@ enum Rule {
             "Does renew write where there is nothing (an upsert, a SET without XX)? Does it look at the end of the lease?"),
     R3_1(
             "A claim that is neither renewed nor released MUST end by itself within freedWithin(lease).",
-            "Holders die.",
+            "Holders die. Where quarantines is declared, the lock may then stay closed for that long again, from the first acquire that finds the claim.",
             Scope.ALWAYS,
             "Is there an end at all? Does freedWithin declare the store's lag?"),
     R3_2(

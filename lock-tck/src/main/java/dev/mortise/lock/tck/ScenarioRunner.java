@@ -256,7 +256,7 @@ final class ScenarioRunner implements AutoCloseable {
         long late = lag == null ? 0 : lag.during(history);
         LongUnaryOperator freed =
                 lease -> g.freedWithin(Duration.ofNanos(lease)).toNanos() + late;
-        return Checker.check(history, freed);
+        return Checker.check(history, freed, g.quarantines());
     }
 
     private synchronized void take(Scenario scenario, Duration lease, History history) {

@@ -168,7 +168,7 @@ final class Schedules implements AutoCloseable {
         long late = lag.during(history);
         LongUnaryOperator freed =
                 lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos() + late;
-        Verdict all = Checker.check(history, freed);
+        Verdict all = Checker.check(history, freed, guarantees.quarantines());
         Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
         for (Event event : history.events()) {
             if (event.op() == Event.Op.FAULT) {

@@ -394,7 +394,8 @@ final class Unanswered {
         }
         Checker.Verdict verdict = Checker.check(
                 recorder.history,
-                nanos -> guarantees.freedWithin(Duration.ofNanos(nanos)).toNanos());
+                nanos -> guarantees.freedWithin(Duration.ofNanos(nanos)).toNanos(),
+                guarantees.quarantines());
         Set<Rule> told = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
         for (Finding finding : verdict.findings()) {
             if (told.contains(finding.rule())) {

@@ -31,7 +31,7 @@ class CheckerTest {
     private static List<Rule> broken(Event... events) {
         History history = new History();
         Stream.of(events).forEach(history::add);
-        return Checker.check(history, lease -> lease).findings().stream()
+        return Checker.check(history, lease -> lease, false).findings().stream()
                 .map(History.Finding::rule)
                 .distinct()
                 .toList();
@@ -42,7 +42,9 @@ class CheckerTest {
         History history = new History();
         Stream.of(events).forEach(history::add);
         history.add(Event.of(-1, -1, "server-killed", Op.FAULT, Outcome.DONE, 1_000 * MS, 2_000 * MS));
-        return Checker.check(history, lease -> lease, fault -> forgets, Duration.ofMillis(100)).findings().stream()
+        return Checker.check(history, lease -> lease, false, fault -> forgets, Duration.ofMillis(100))
+                .findings()
+                .stream()
                 .map(History.Finding::rule)
                 .distinct()
                 .toList();
@@ -70,6 +72,26 @@ class CheckerTest {
                 .isEmpty();
         assertThat(brokenThroughFault(false, event(0, 0, Op.ACQUIRE, Outcome.REFUSED, 2_500, 2_505)))
                 .containsExactly(Rule.R1_2);
+    }
+
+    @Test
+    void quarantineExcusesRefusalsForOneLeaseAfterACrashWasFound() {
+        History history = new History();
+        history.add(grant(0, 0, 0, 5, 1));
+        history.add(event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 9_000, 9_005));
+        history.add(event(2, 1, Op.ACQUIRE, Outcome.REFUSED, 9_900, 9_905));
+        assertThat(Checker.check(history, lease -> lease, true).breaks(Rule.R3_1))
+                .as("without a crash")
+                .isTrue();
+        history.add(event(-1, 0, Op.KILL, Outcome.DONE, 100, 105));
+        assertThat(Checker.check(history, lease -> lease, true).findings()).isEmpty();
+        assertThat(Checker.check(history, lease -> lease, false).breaks(Rule.R3_1))
+                .as("undeclared")
+                .isTrue();
+        history.add(event(3, 1, Op.ACQUIRE, Outcome.REFUSED, 10_100, 10_105));
+        assertThat(Checker.check(history, lease -> lease, true).breaks(Rule.R3_1))
+                .as("too long")
+                .isTrue();
     }
 
     /** A release that is acknowledged after it ends the excuse, but for a request that may still be on its way. */

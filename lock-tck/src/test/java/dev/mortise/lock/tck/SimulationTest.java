@@ -112,7 +112,7 @@ class SimulationTest extends VirtualTimeProperty {
             }
         }
         List<String> broken = new ArrayList<>(world.quiesce());
-        for (Finding finding : Checker.check(history, lease -> lease).findings()) {
+        for (Finding finding : Checker.check(history, lease -> lease, false).findings()) {
             broken.add(finding.rule().number() + " " + finding.what());
         }
         return new Played(broken, world.reached());

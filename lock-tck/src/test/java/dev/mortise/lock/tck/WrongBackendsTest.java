@@ -49,7 +49,8 @@ class WrongBackendsTest {
                     lease -> clients.get(0)
                             .guarantees()
                             .freedWithin(Duration.ofNanos(lease))
-                            .toNanos());
+                            .toNanos(),
+                    false);
         } catch (InterruptedException e) {
             throw new AssertionError(e);
         }
