@@ -144,8 +144,9 @@ public final class LockClient implements AutoCloseable {
      * {@code run} and {@code call} throw {@link LeaseLostException}. Idempotent.
      *
      * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one call
-     * timeout for them, and another for the store. The lock of a body that runs longer is not renewed, but stays held
-     * until the body returns or the lease ends; the connections close then. Bodies are not interrupted.
+     * timeout for them. It then waits for the releases, until the store has acknowledged none for a call timeout. The
+     * lock of a body that runs longer is not renewed, but stays held until the body returns or the lease ends; the
+     * connections close then. Bodies are not interrupted.
      */
     @Override
     public void close() {

@@ -53,7 +53,7 @@ final class Shutdown {
     }
 
     /**
-     * Waits at most one call timeout for the holders, and another for the store. Does nothing if already closed.
+     * Waits at most one call timeout for the holders, then for the releases. Does nothing if already closed.
      *
      * @param dispose closes the backend and the threads. While a holder still works it is deferred, because closing a
      *     session would end the claims in it
@@ -130,7 +130,7 @@ final class Shutdown {
         } finally {
             context.unlock();
         }
-        return within(context.callTimeout(), flushed);
+        return flushed;
     }
 
     /** Completes the future after this time at the latest. */

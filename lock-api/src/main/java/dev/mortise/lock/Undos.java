@@ -4,6 +4,7 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -23,8 +24,12 @@ final class Undos {
     private final Set<Undo> undos = new LinkedHashSet<>();
     private @Nullable CompletableFuture<Void> allDone;
 
+    /** When the store last acknowledged a release. */
+    private long lastAcknowledged;
+
     Undos(EngineContext context) {
         this.context = context;
+        lastAcknowledged = context.now();
     }
 
     private static final class Undo {
@@ -41,6 +46,8 @@ final class Undos {
 
         /** The retry after a failed call, until it is sent. */
         Alarms.@Nullable Alarm retry;
+
+        Alarms.@Nullable Alarm timeout;
 
         Undo(Claim claim, long token, boolean again, long giveUp) {
             this.claim = claim;
@@ -70,14 +77,7 @@ final class Undos {
         undo.retry = null;
         int call = ++undo.calls;
         undo.calling = call;
-        LockStoreException hung = new LockStoreException(
-                context.store(),
-                "release of " + undo.claim + " did not come back",
-                "check that the store answers",
-                true,
-                null);
-        Alarms.Alarm alarm =
-                context.alarms().at(context.now() + 2 * context.callTimeout(), () -> undone(undo, call, hung));
+        setTimeout(undo, call);
         // One that waited for a thread so long that it was given up meanwhile is not sent any more.
         Executor current = task -> context.workers().undos().execute(() -> {
             if (isCurrent(undo, call)) {
@@ -91,10 +91,32 @@ final class Undos {
             }
             context.lock();
             try {
-                context.alarms().cancel(alarm);
+                if (undo.calling == call) {
+                    context.alarms().cancel(undo.timeout);
+                }
                 undone(undo, call, failure);
             } finally {
                 context.unlock();
+            }
+        });
+    }
+
+    /** A closing client retries nothing, so its releases may queue for as long as the store acknowledges others. */
+    private void setTimeout(Undo undo, int call) {
+        long start = context.now();
+        undo.timeout = context.alarms().at(start + 2 * context.callTimeout(), () -> {
+            if (context.isClosed() && lastAcknowledged - start > 0 && !Nanos.reached(context.now(), undo.giveUp)) {
+                setTimeout(undo, call);
+            } else {
+                undone(
+                        undo,
+                        call,
+                        new LockStoreException(
+                                context.store(),
+                                "release of " + undo.claim + " did not come back",
+                                "check that the store answers",
+                                true,
+                                null));
             }
         });
     }
@@ -115,6 +137,7 @@ final class Undos {
         undo.calling = 0;
         long now = context.now();
         if (error == null) {
+            lastAcknowledged = now;
             if (undo.again && !context.isClosed()) {
                 undo.again = false;
                 undo.failures = 0;
@@ -159,13 +182,34 @@ final class Undos {
         }
     }
 
-    /** Sends all that wait for their next turn now, and completes {@code done} when nothing is left to be undone. */
+    /**
+     * Sends all pending releases now. Completes {@code done} when none is left, or when the store has acknowledged
+     * none for a call timeout.
+     */
     void hurry(CompletableFuture<Void> done) {
         allDone = done;
         List.copyOf(undos).forEach(this::send);
         if (undos.isEmpty()) {
             done.complete(null);
+        } else {
+            context.workers().widenUndos(undos.size());
+            completeWhenStalled(done, context.now());
         }
+    }
+
+    private void completeWhenStalled(CompletableFuture<Void> done, long since) {
+        context.time().schedule(Duration.ofNanos(Math.max(0, since + context.callTimeout() - context.now())), () -> {
+            context.lock();
+            try {
+                if (!done.isDone() && lastAcknowledged - since > 0) {
+                    completeWhenStalled(done, lastAcknowledged);
+                } else {
+                    done.complete(null);
+                }
+            } finally {
+                context.unlock();
+            }
+        });
     }
 
     int size() {

@@ -23,6 +23,9 @@ abstract class Workers {
     /** Releases that nobody waits for. */
     abstract Executor undos();
 
+    /** Adds threads for the releases of a closing client. */
+    void widenUndos(int pending) {}
+
     /** What may take as long as it likes: asynchronous acquires, callbacks, listeners. */
     abstract Executor waiting();
 
@@ -68,6 +71,9 @@ abstract class Workers {
     }
 
     private static final class Pools extends Workers {
+        private static final int MOST_UNDO_THREADS = 16;
+        private static final int RELEASES_PER_THREAD = 50;
+
         private final ThreadPoolExecutor renewals = pool("mortise-renew");
         private final ThreadPoolExecutor undos = pool("mortise-undo");
         private final ExecutorService waiting = waitingThreads();
@@ -104,6 +110,15 @@ abstract class Workers {
         @Override
         Executor undos() {
             return undos;
+        }
+
+        @Override
+        void widenUndos(int pending) {
+            int threads = Math.min(MOST_UNDO_THREADS, pending / RELEASES_PER_THREAD);
+            if (threads > undos.getCorePoolSize()) {
+                undos.setMaximumPoolSize(threads);
+                undos.setCorePoolSize(threads);
+            }
         }
 
         @Override
