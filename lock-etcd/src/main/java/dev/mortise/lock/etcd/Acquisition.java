@@ -1,85 +1,112 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
-/** Acquires a lock: creates the claim's key, and waits until it is the oldest key of the name. Thread-safe. */
+/** Acquires a lock: joins the queue, waits until the claim is first, and rejoins if its key is lost. Thread-safe. */
 final class Acquisition {
+    private static final Logger LOG = System.getLogger(Acquisition.class.getName());
+
+    /** The retry delay suggested to the engine. */
+    private static final Duration PAUSE = Duration.ofMillis(20);
+
     private final LineWatches lines;
     private final Settings settings;
     private final Wire wire;
     private final LeasePool pool;
     private final Claims claims;
+    private final Quarantine quarantine;
 
-    Acquisition(Settings settings, Wire wire, LeasePool pool, Claims claims) {
+    Acquisition(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine) {
         this.settings = settings;
         this.wire = wire;
         this.pool = pool;
         this.claims = claims;
-        lines = new LineWatches(wire::watch);
+        this.quarantine = quarantine;
+        lines = new LineWatches(wire.transport()::watch);
     }
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        long wait = Nanos.of(patience);
-        Deadline whole =
-                Deadline.after(Duration.ofNanos(wait + settings.budget().toNanos()));
-        QueueEntry entry = new QueueEntry(settings, wire, pool, claims, claim);
-        StoredLayout keys = entry.keys();
-        ClaimState state = entry.state();
-        String tried = "acquire " + keys;
-        if (wait > 0) {
-            claims.startWaiting(keys, state);
-        }
+        Deadline end = Deadline.after(patience);
+        Deadline whole = end.plus(settings.budget().toNanos());
         try {
-            for (int i = 0; i < 3; i++) {
-                Wire.Line line = entry.enter(wait == 0, settings.step(whole));
-                Wire.Entry ahead = line.ahead();
-                if (ahead != null) {
-                    // Refuses an entry of another format.
-                    long unused = StoredLayout.seconds(ahead.value());
-                }
-                if (line.own() == null) {
-                    claims.forget(entry.key(), state, null, whole);
-                    return QueueEntry.held(ahead);
-                }
-                Wire.Line passed = ahead == null || wait == 0 ? null : entry.passed(ahead, settings.step(whole));
-                if (passed != null) {
-                    line = passed;
-                    ahead = null;
-                }
-                if (ahead != null) {
-                    if (wait == 0) {
-                        return entry.giveUp(whole);
-                    }
-                    return new QueueWait(settings, wire, claims, lines, entry).run(line, ahead, whole);
-                }
-                Attempt granted = entry.granted(line.own().created(), settings.step(whole));
-                if (granted != null) {
-                    return granted;
+            while (!whole.isOver()) {
+                Attempt attempt = attempt(stateOf(claim, settings.step(whole)), end, whole);
+                if (attempt != null) {
+                    return attempt;
                 }
             }
-            throw Failures.late(wire.shown(), true, null);
+            throw Failures.late(wire.transport().server(), true, null);
         } catch (StoreFailure e) {
-            if (!e.mayHaveTakenEffect() && !state.isUnsure() && state.created() == 0) {
-                LeasePool.Lease lease = state.take();
-                if (lease != null) {
-                    pool.giveBack(lease);
-                }
-                claims.remove(entry.key(), state);
+            throw (claims.isClosed() ? StoreFailure.closed() : e)
+                    .orEffect(e.mayHaveTakenEffect() || claims.get(claim) != null)
+                    .toException(wire.shown(), "acquire " + settings.keys(claim.name()));
+        }
+    }
+
+    private ClaimState stateOf(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
+        ClaimState earlier = claims.get(claim);
+        if (earlier != null) {
+            if (earlier.resumeAcquire(settings.now())) {
+                return earlier;
             }
-            throw e.orEffect(state.isUnsure() || state.created() != 0).toException(wire.shown(), tried);
+            claims.remove(earlier, limit);
+        }
+        return claims.add(claim, limit);
+    }
+
+    /** Returns null if the position was lost. */
+    private @Nullable Attempt attempt(ClaimState state, Deadline patience, Deadline whole)
+            throws StoreFailure, InterruptedException {
+        QueueEntry entry = new QueueEntry(settings, wire, pool, claims, quarantine, state);
+        try {
+            QueueView view = entry.enter(patience.isOver(), settings.step(whole));
+            if (view != null && state.token() == 0) {
+                claims.abandon(state, settings.step(whole));
+                return held(view);
+            }
+            if (view != null) {
+                view = new QueueWait(settings, wire, lines, entry, patience).run(view);
+            }
+            Attempt granted = view != null && view.isFirst() ? entry.grant(settings.step(whole)) : null;
+            if (granted != null) {
+                return granted;
+            }
+            claims.remove(state, settings.step(whole));
+            return view == null || view.isFirst() ? null : held(view);
+        } catch (StoreFailure e) {
+            if (!e.mayHaveTakenEffect() && !state.isInDoubt() && state.token() == 0) {
+                claims.forget(state);
+            }
+            throw e;
         } catch (InterruptedException e) {
-            entry.withdraw();
+            withdraw(state);
             throw e;
         } finally {
-            claims.stopWaiting(keys, state);
+            state.endAcquire(settings.now() + state.lease().nanos());
+        }
+    }
+
+    /** Reports the full lease of the oldest known claim, because the exact remainder would cost a request. */
+    private static Attempt held(QueueView view) throws StoreFailure {
+        Entry oldest = view.ahead().get(view.ahead().size() - 1);
+        return Attempt.held(PAUSE, Duration.ofSeconds(StoredLayout.seconds(oldest.value())));
+    }
+
+    private void withdraw(ClaimState state) throws InterruptedException {
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            claims.remove(state, limit);
+        } catch (StoreFailure e) {
+            LOG.log(Level.DEBUG, "the keeper will remove an interrupted claim", e);
         }
     }
 }

@@ -1,100 +1,207 @@
 package dev.mortise.lock.etcd;
 
-import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import org.jspecify.annotations.Nullable;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
+import java.time.Duration;
+import java.util.List;
 
 /**
- * What this client knows about one of its claims: the etcd lease, the key's revision, and whether a request may still
- * be in flight. Thread-safe.
+ * What this client knows about one position in a queue. An owner that rejoins the queue gets a new state. Thread-safe.
  */
 final class ClaimState {
-    private LeasePool.@Nullable Lease lease;
-
-    /** Whether a create request is unanswered, and so may still take effect. */
-    private boolean unsure;
-
-    private boolean released;
 
     /** The key's create revision; 0 if unknown. */
-    private long created;
+    private long token;
 
-    /** The last key of this client that was removed while this one waited. */
-    private volatile @Nullable Passing passing;
+    /** The send time of the last quorum request that showed the key. */
+    private long seen;
 
-    synchronized LeasePool.@Nullable Lease lease() {
+    /** When the keeper removes the claim, unless it is renewed or an acquire is in progress. */
+    private long end;
+
+    /** No key of this state is, or will be, created at or after this revision; 0 if unknown. */
+    private long revisionBound;
+
+    private int unansweredCreates;
+    private boolean acquiring = true;
+    private boolean granted;
+    private boolean over;
+    private int releases;
+    private boolean revoked;
+    private final Claim claim;
+    private final StoredLayout keys;
+    private final SharedLease lease;
+    private final String tombstone;
+
+    ClaimState(Claim claim, StoredLayout keys, SharedLease lease, String tombstone, long now) {
+        this.claim = claim;
+        this.keys = keys;
+        this.lease = lease;
+        this.tombstone = tombstone;
+        seen = now;
+        end = now;
+    }
+
+    Claim claim() {
+        return claim;
+    }
+
+    StoredLayout keys() {
+        return keys;
+    }
+
+    SharedLease lease() {
         return lease;
     }
 
-    synchronized boolean isUnsure() {
-        return unsure;
+    String key() {
+        return keys.of(claim.owner());
     }
 
-    synchronized long created() {
-        return created;
+    String marker() {
+        return keys.marker(claim.owner());
     }
 
-    synchronized void entered(LeasePool.Lease on, long at) {
-        lease = on;
-        created = at;
+    /** A transaction that creates the key and its marker, unless {@link #cancelCreates} was applied. */
+    TxnRequest.Builder create() {
+        String value = StoredLayout.value(lease.seconds());
+        return TxnRequest.newBuilder()
+                .addCompare(Ops.absent(tombstone))
+                .addSuccess(Ops.put(key(), value, lease.id()))
+                .addSuccess(Ops.put(marker(), value, 0));
     }
 
-    /** Takes the lease in order to revoke or return it. Only one caller gets it; the others get null. */
-    synchronized LeasePool.@Nullable Lease take() {
-        LeasePool.Lease taken = lease;
-        lease = null;
-        return taken;
+    /** Writes the tombstone. It expires with the lease, and from then on a create fails for lack of that lease. */
+    RequestOp cancelCreates() {
+        return Ops.put(tombstone, "", lease.id());
     }
 
-    /** Takes the lease only if it has this id and no release has begun. */
-    synchronized boolean take(long which) {
-        if (released || lease == null || lease.id != which) {
-            return false;
-        }
-        lease = null;
-        return true;
+    synchronized void beginCreate() throws StoreFailure {
+        requireNotOver();
+        unansweredCreates++;
     }
 
-    /** Restores a lease that could not be revoked. */
-    synchronized void putBack(LeasePool.Lease taken) {
-        if (lease == null) {
-            lease = taken;
-        }
+    synchronized void createAnswered() {
+        unansweredCreates--;
     }
 
-    /** Call before sending a create request. Returns false if the claim was already released. */
-    synchronized boolean enters(LeasePool.Lease on) {
-        if (released) {
-            return false;
-        }
-        lease = on;
-        unsure = true;
-        return true;
+    /** Whether a create request may still take effect. */
+    synchronized boolean isInDoubt() {
+        return unansweredCreates > 0;
     }
 
-    synchronized void sure() {
-        unsure = false;
+    synchronized long token() {
+        return token;
     }
 
-    synchronized void release() {
-        released = true;
+    /** Whether a read of the key shows that it still has this state's token. */
+    synchronized boolean isShownBy(List<Entry> read) {
+        return !read.isEmpty() && read.get(0).created() == token;
+    }
+
+    synchronized void seen(long created, long sent) {
+        token = created;
+        seen = Nanos.later(seen, sent);
     }
 
     /**
-     * A key that this client is deleting.
-     *
-     * @param left the queue that the delete saw, with its send time; empty if the delete failed
+     * The start of a grant. Other claims keep the lease alive after this key has vanished, so the key must have been
+     * seen since then. A quarantine therefore always ends after the holder's deadline.
      */
-    record Passing(String key, CompletableFuture<Optional<Passed>> left) {}
-
-    record Passed(Wire.Left left, long asked) {}
-
-    @Nullable
-    Passing passing() {
-        return passing;
+    synchronized long since() {
+        return Nanos.earlier(lease.since(), seen);
     }
 
-    void setPassing(@Nullable Passing passing) {
-        this.passing = passing;
+    synchronized Grant grant() throws StoreFailure {
+        requireNotOver();
+        long since = since();
+        granted = true;
+        end = Nanos.later(end, since + lease.nanos());
+        return claim.granted(Duration.ofSeconds(lease.seconds()), token, since);
+    }
+
+    /** Returns false if the claim is already being removed. */
+    synchronized boolean renew(long since) {
+        if (over || revoked) {
+            return false;
+        }
+        end = Nanos.later(end, since + lease.nanos());
+        return true;
+    }
+
+    /** Starts a repeated acquire for the same owner. Returns false if the claim has ended. */
+    synchronized boolean resumeAcquire(long now) {
+        if (expireIfDue(now) || revoked) {
+            return false;
+        }
+        acquiring = true;
+        return true;
+    }
+
+    /** A failed acquire may be repeated, so what it left stays until {@code keepUntil}. */
+    synchronized void endAcquire(long keepUntil) {
+        acquiring = false;
+        if (!granted) {
+            end = keepUntil;
+        }
+    }
+
+    /** Returns whether the claim must be removed. */
+    synchronized boolean expireIfDue(long now) {
+        over |= !acquiring && Nanos.reached(now, end);
+        return over;
+    }
+
+    /** Ends the claim unless a holder may still rely on it. Returns whether it must be removed. */
+    synchronized boolean endUnlessHeld(long now) {
+        over |= !granted;
+        return expireIfDue(now);
+    }
+
+    synchronized void markOver() {
+        over = true;
+    }
+
+    synchronized void beginRelease() {
+        over = true;
+        releases++;
+    }
+
+    synchronized void endRelease() {
+        releases--;
+    }
+
+    /** The keeper must not overtake a release, which would then report that the lock was lost. */
+    synchronized boolean isLeftToKeeper(long now) {
+        return expireIfDue(now) && !acquiring && releases == 0;
+    }
+
+    /** A renewal found the key gone. The marker stays until the holder's deadline. */
+    synchronized void markRevoked() {
+        revoked = true;
+    }
+
+    synchronized boolean isRevoked() {
+        return revoked;
+    }
+
+    synchronized long revisionBound() {
+        return revisionBound == 0 && token != 0 && !isInDoubt() ? token + 1 : revisionBound;
+    }
+
+    /** The first bound stays, because a later one could cover the key of the owner's next state. */
+    synchronized void boundBy(long revision) {
+        long known = revisionBound();
+        revisionBound = known == 0 ? revision : known;
+    }
+
+    private void requireNotOver() throws StoreFailure {
+        if (over) {
+            throw StoreFailure.alreadyReleased();
+        }
     }
 }

@@ -1,126 +1,152 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.ClaimState.Passing;
+import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
 import java.util.Map;
-import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * This client's claims by key. It connects a release to a local waiter for the same name, and returns or revokes the
- * lease of an ended claim. Thread-safe.
+ * This client's claims that may have keys in the store, and the requests that create and remove those keys.
+ * Thread-safe.
  */
 final class Claims {
-    /** By key. */
     private final Map<String, ClaimState> states = new ConcurrentHashMap<>();
-
-    /** The latest local waiter for each name. */
-    private final Map<String, ClaimState> waiting = new ConcurrentHashMap<>();
-
-    /** The delete in progress for each name. Written before {@link #waiting} is read, and read after it is written. */
-    private final Map<String, Passing> leaving = new ConcurrentHashMap<>();
-
+    private final AtomicLong serials = new AtomicLong();
+    private volatile boolean closed;
+    private final Settings settings;
     private final Wire wire;
     private final LeasePool pool;
 
-    Claims(Wire wire, LeasePool pool) {
+    Claims(Settings settings, Wire wire, LeasePool pool) {
+        this.settings = settings;
         this.wire = wire;
         this.pool = pool;
     }
 
     @Nullable
-    ClaimState get(String key) {
-        return states.get(key);
+    ClaimState get(Claim claim) {
+        return states.get(settings.keys(claim.name()).of(claim.owner()));
     }
 
-    ClaimState getOrCreate(String key) {
-        return states.computeIfAbsent(key, any -> new ClaimState());
+    boolean contains(String key) {
+        return states.containsKey(key);
     }
 
-    void put(String key, ClaimState state) {
-        states.put(key, state);
+    Collection<ClaimState> all() {
+        return Collections.unmodifiableCollection(states.values());
     }
 
-    void remove(String key, ClaimState state) {
-        states.remove(key, state);
-    }
-
-    int size() {
-        return states.size();
-    }
-
-    void clear() {
-        states.clear();
-    }
-
-    void startWaiting(StoredLayout keys, ClaimState state) {
-        waiting.put(keys.start(), state);
-        // A concurrent release is either seen here, or sees the waiter.
-        state.setPassing(leaving.get(keys.start()));
-    }
-
-    void stopWaiting(StoredLayout keys, ClaimState state) {
-        waiting.remove(keys.start(), state);
-        state.setPassing(null);
-    }
-
-    Passing startRelease(StoredLayout keys, String key, ClaimState state) {
-        Passing passing = new Passing(key, new CompletableFuture<>());
-        leaving.put(keys.start(), passing);
-        ClaimState next = waiting.get(keys.start());
-        if (next != null && next != state) {
-            next.setPassing(passing);
+    /** Registers a claim on a lease. The caller must call {@link ClaimState#endAcquire}. */
+    ClaimState add(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
+        SharedLease lease = pool.take(Settings.seconds(claim), limit);
+        String tombstone = StoredLayout.tombstone(settings.prefix(), lease.id(), serials.incrementAndGet());
+        ClaimState state = new ClaimState(claim, settings.keys(claim.name()), lease, tombstone, settings.now());
+        if (states.putIfAbsent(state.key(), state) != null) {
+            lease.freeKey();
+            throw new StoreFailure(
+                    "an acquire of this owner is in progress", "make a new claim for a new attempt", true, null);
         }
-        return passing;
+        if (closed) {
+            forget(state);
+            throw StoreFailure.closed();
+        }
+        return state;
     }
 
-    void endRelease(StoredLayout keys, Passing passing) {
-        leaving.remove(keys.start(), passing);
-        passing.left().complete(Optional.empty());
+    /** Sends a transaction that extends {@link ClaimState#create}. */
+    Result create(ClaimState state, TxnRequest.Builder request, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        state.beginCreate();
+        SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();
+        long sent = settings.now();
+        Call<Result> call = wire.txn(request);
+        try {
+            Result result = call.await(limit);
+            state.lease().confirm(keepAlive, result.term());
+            if (result.succeeded()) {
+                state.seen(result.revision(), sent);
+            }
+            return result;
+        } catch (Failures.LeaseGone e) {
+            state.lease().markGone();
+            throw e;
+        } finally {
+            if (!call.leftUnanswered()) {
+                state.createAnswered();
+            }
+        }
     }
 
     /**
-     * Drops a claim whose key is gone. Its lease is pooled only if no request can still put a key on it.
-     *
-     * @param left the result of the delete; null if no key was created
+     * Deletes the claim's keys. The delete is conditional, so that a delayed copy spares the keys of an owner that has
+     * rejoined the queue.
      */
-    void forget(String key, ClaimState state, Wire.@Nullable Left left, Deadline limit)
-            throws StoreFailure, InterruptedException {
-        LeasePool.Lease lease = state.take();
-        if (lease != null) {
-            Wire.Entry own = left == null ? null : left.own();
-            boolean clean = left == null || (own != null && own.lease() == lease.id && !left.again());
-            if (!pool.takesBack(lease, clean && !state.isUnsure())) {
-                end(state, lease, limit);
-            }
-        } else if (left != null && left.own() != null) {
-            Future<?> unused = wire.revokeSoon(left.own().lease());
-        }
-        states.remove(key, state);
+    void remove(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        state.markOver();
+        settle(state, limit);
+        long bound = state.revisionBound();
+        wire.txn(TxnRequest.newBuilder()
+                        .addCompare(Ops.createdBefore(state.key(), bound))
+                        .addCompare(Ops.createdBefore(state.marker(), bound))
+                        .addAllSuccess(deletes(state.keys(), state.claim())))
+                .await(limit);
+        forget(state);
     }
 
-    /** Revokes a lease taken from the claim, and puts it back on failure. */
-    private void end(ClaimState state, LeasePool.Lease lease, Deadline limit)
-            throws StoreFailure, InterruptedException {
-        boolean ended = false;
+    /** Drops a claim whose create had no effect, unless an unanswered copy of it still may. */
+    void abandon(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        if (state.isInDoubt()) {
+            remove(state, limit);
+        } else {
+            forget(state);
+        }
+    }
+
+    /** Ensures that no create request of an ended claim takes effect from now on. */
+    void settle(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        if (state.revisionBound() != 0) {
+            return;
+        }
+        RequestOp read = Ops.get(state.key());
+        Result result;
         try {
-            wire.revoke(lease.id, limit);
-            ended = true;
-        } finally {
-            if (!ended) {
-                state.putBack(lease);
-            }
+            result = wire.txn(List.of(state.isInDoubt() ? state.cancelCreates() : read))
+                    .await(limit);
+        } catch (Failures.LeaseGone e) {
+            result = wire.txn(List.of(read)).await(limit);
+        }
+        state.boundBy(result.revision() + 1);
+    }
+
+    static List<RequestOp> deletes(StoredLayout keys, Claim claim) {
+        return List.of(Ops.delete(keys.of(claim.owner())), Ops.delete(keys.marker(claim.owner())));
+    }
+
+    /** Drops a claim that has no keys. A tombstone keeps the claim's place on the lease, which bounds their number. */
+    void forget(ClaimState state) {
+        if (states.remove(state.key(), state) && !state.isInDoubt()) {
+            state.lease().freeKey();
         }
     }
 
-    void end(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
-        LeasePool.Lease lease = state.take();
-        if (lease != null) {
-            end(state, lease, limit);
-        }
+    boolean isClosed() {
+        return closed;
+    }
+
+    /** Refuses new claims, and returns those that no holder relies on. */
+    List<ClaimState> close() {
+        closed = true;
+        return states.values().stream()
+                .filter(state -> state.endUnlessHeld(settings.now()))
+                .toList();
     }
 }

@@ -79,12 +79,12 @@ public final class EtcdFence {
         }
         long revision = TokenEpochs.withoutEpoch(token);
         try {
-            List<KeyValue> oldest = ClientWire.answer(
+            List<KeyValue> oldest = JetcdTransport.answer(
                             client.getKVClient()
                                     .get(
                                             bytes(keys.start()),
                                             GetOption.builder()
-                                                    .withRange(bytes(keys.end()))
+                                                    .withRange(bytes(keys.endOfClaims()))
                                                     .withSortField(GetOption.SortTarget.CREATE)
                                                     .withSortOrder(GetOption.SortOrder.ASCEND)
                                                     .withLimit(1)
@@ -97,7 +97,7 @@ public final class EtcdFence {
             long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
             return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(revision)));
         } catch (StoreFailure e) {
-            throw e.withoutEffect().toException(ClientWire.SHOWN, "look for the holder of " + keys);
+            throw e.withoutEffect().toException(JetcdTransport.SHOWN, "look for the holder of " + keys);
         }
     }
 

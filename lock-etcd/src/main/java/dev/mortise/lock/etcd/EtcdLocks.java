@@ -13,11 +13,9 @@ import java.util.Objects;
  * LockClient locks = LockClient.builder(EtcdLocks.over(client)).build();
  * }</pre>
  *
- * <p>What jetcd does by itself costs more than {@code LockClient.connect("etcd://...")}: a stream for each proof of life and
- * for each watch, and a question before each try without patience. A call ends within the call timeout whatever the client's
- * own timeouts are; what jetcd goes on with by itself after that is undone by the lock client. Which server is asked is
- * jetcd's choice: with more than one, let it have a load balancer policy ({@code round_robin}), or it stays with a server that
- * is cut off from the others.
+ * <p>Requests go through the client, with its endpoints, credentials, TLS settings and interceptors. A call ends within
+ * the call timeout whatever the client's own timeouts are. When a request gets no response, the client is made to open
+ * new connections; its calls in progress continue.
  *
  * <p>The client stays the caller's, and is not closed. Its keys and their format are those of {@code etcd://}: users of both
  * exclude each other, unless the client has a namespace, which then stands before the prefix.
@@ -48,6 +46,6 @@ public final class EtcdLocks {
     public static LockBackend over(Client client, String prefix, BackendContext context) {
         Objects.requireNonNull(client, "client");
         String checked = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
-        return new EtcdBackend(new ClientWire(client), checked, context).opened();
+        return new EtcdBackend(new JetcdTransport(client, checked), new Settings(checked, context)).opened();
     }
 }

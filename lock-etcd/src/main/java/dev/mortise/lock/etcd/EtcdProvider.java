@@ -58,13 +58,10 @@ public final class EtcdProvider implements BackendProvider {
                 .map(host -> new Connections.Address(host.name(), host.port().orElse(PORT)))
                 .distinct()
                 .toList();
-        Wire wire = new GrpcWire(new Connections(
-                uri.toString(),
-                addresses,
-                uri.user().orElse(null),
-                uri.password().orElse(null),
-                tls,
-                context.callTimeout()));
-        return new EtcdBackend(wire, prefix, context).opened();
+        Settings settings = new Settings(prefix, context);
+        Connections connections = new Connections(uri.toString(), addresses, tls, context.callTimeout());
+        Login login =
+                new Login(connections, uri.user().orElse(null), uri.password().orElse(""));
+        return new EtcdBackend(new GrpcTransport(connections, login, settings.resendAfter()), settings).opened();
     }
 }

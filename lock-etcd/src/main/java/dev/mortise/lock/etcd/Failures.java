@@ -4,6 +4,7 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import io.grpc.Status;
 import java.util.Locale;
+import java.util.concurrent.CompletionException;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -29,6 +30,15 @@ final class Failures {
         }
     }
 
+    /** The request named a lease that has ended. This attempt changed nothing. */
+    static final class LeaseGone extends StoreFailure {
+        private static final long serialVersionUID = 1;
+
+        LeaseGone(@Nullable Throwable cause) {
+            super(StoreFailure.Kind.TEMPORARY, "the lease has ended", "try again", false, cause);
+        }
+    }
+
     private Failures() {}
 
     /** A timeout, with the failure that preceded it, if any. */
@@ -46,6 +56,14 @@ final class Failures {
                 before.getCause());
     }
 
+    /** The failure of a {@link Transport}'s future. */
+    static StoreFailure unwrap(Throwable failure) {
+        Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+        return cause instanceof StoreFailure known
+                ? known
+                : new StoreFailure("unexpected " + cause, "see the cause", true, cause);
+    }
+
     /**
      * What a failed call means.
      *
@@ -57,31 +75,31 @@ final class Failures {
         String said = status.getDescription() == null ? "" : status.getDescription();
         String lower = said.toLowerCase(Locale.ROOT);
         if (lower.contains("requested lease not found")) {
-            return new Wire.LeaseGone(failure);
+            return new LeaseGone(failure);
         }
         if (lower.contains("invalid auth token") || lower.contains("revision of auth store is old")) {
             return new StaleToken(server + " does not know this client any more: " + said, failure);
         }
         if (lower.contains("user name is empty")) {
-            return answered(
+            return rejected(
                     server, said, "give user and password (or password-file) in the URI or as options", failure);
         }
         if (lower.contains("authentication failed")) {
-            return answered(server, said, "check user and password", failure);
+            return rejected(server, said, "check user and password", failure);
         }
         if (lower.contains("permission denied")) {
-            return answered(server, said, "give its user the rights listed in docs/stores/etcd.md", failure);
+            return rejected(server, said, "give its user the rights listed in docs/stores/etcd.md", failure);
         }
         if (lower.contains("database space exceeded")) {
-            return answered(server, said, "free space in etcd: compact, defragment, disarm the alarm", failure);
+            // etcd applies the write that exceeds the quota, and then reports this error.
+            return failed(server, said, "free space in etcd: compact, defragment, disarm the alarm", failure);
         }
         if (lower.contains("corrupt")) {
-            return answered(
-                    server, said, "see the alarms of etcd, and do not trust it before they are solved", failure);
+            return failed(server, said, "see the alarms of etcd, and do not trust it before they are solved", failure);
         }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
-            return tls;
+            return tls.orEffect(sent);
         }
         switch (status.getCode()) {
             case UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, INTERNAL, UNKNOWN, ABORTED, RESOURCE_EXHAUSTED -> {
@@ -96,8 +114,7 @@ final class Failures {
                         failure);
             }
             default -> {
-                return answered(
-                        server, said.isEmpty() ? status.toString() : said, "see the log of the server", failure);
+                return failed(server, said.isEmpty() ? status.toString() : said, "see the log of the server", failure);
             }
         }
     }
@@ -115,8 +132,13 @@ final class Failures {
         return "";
     }
 
-    private static StoreFailure answered(String server, String said, String advice, Throwable failure) {
+    /** An error from the access check, which runs before a request is applied. */
+    private static StoreFailure rejected(String server, String said, String advice, Throwable failure) {
         return new StoreFailure(server + ": " + said, advice, false, failure);
+    }
+
+    private static StoreFailure failed(String server, String said, String advice, Throwable failure) {
+        return new StoreFailure(server + ": " + said, advice, true, failure);
     }
 
     private static String root(Throwable failure, String said) {

@@ -34,7 +34,8 @@ final class LineWatches {
 
     /** Begins one; null where what a watch missed would not be known. */
     interface Opener {
-        Wire.@Nullable Watching watch(StoredLayout keys, Wire.Departures to);
+        @Nullable
+        Watching watch(StoredLayout keys, Watching.Departures to);
     }
 
     private final Opener opener;
@@ -74,7 +75,7 @@ final class LineWatches {
     /** A key that went. */
     private record Gone(String key, long revision) {}
 
-    private final class Line implements Wire.Departures {
+    private final class Line implements Watching.Departures {
         private final List<Place> places = new ArrayList<>();
         private final Deque<Gone> last = new ArrayDeque<>();
 
@@ -83,7 +84,7 @@ final class LineWatches {
 
         private boolean over;
         private long idleFrom;
-        private Wire.@Nullable Watching watching;
+        private @Nullable Watching watching;
 
         @Override
         public void begun(long revision) {
@@ -139,17 +140,17 @@ final class LineWatches {
 
         /** Waits until the store watches; false if it does not. */
         boolean begun(Deadline limit) throws InterruptedException {
-            Wire.Watching watching = line.watching;
+            Watching watching = line.watching;
             return watching != null && watching.begun(limit);
         }
 
         /** Whether it is told of all who go of those that were ahead then. */
-        boolean follows(Wire.Line seen) {
+        boolean follows(QueueView seen) {
             synchronized (LineWatches.this) {
                 if (line.over || line.from > seen.revision()) {
                     return false;
                 }
-                seen.before().forEach(entry -> ahead.add(entry.key()));
+                seen.ahead().forEach(entry -> ahead.add(entry.key()));
                 revision = seen.revision();
                 line.last.forEach(this::see);
                 return true;

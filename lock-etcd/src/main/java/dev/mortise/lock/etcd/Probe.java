@@ -1,143 +1,125 @@
 package dev.mortise.lock.etcd;
 
-import com.google.protobuf.ByteString;
-import dev.mortise.lock.etcd.Connections.Reply;
 import dev.mortise.lock.etcd.Connections.Server;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
-import io.etcd.jetcd.api.KVGrpc;
 import io.etcd.jetcd.api.MaintenanceGrpc;
-import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.StatusRequest;
 import io.etcd.jetcd.api.StatusResponse;
-import io.grpc.CallOptions;
-import io.grpc.stub.ClientCalls;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
-/** Checks at connect that the servers form one cluster, which versions they run, and that the user may read. */
+/** Checks at connect that the servers form one cluster, and which versions they run. */
 final class Probe {
     private static final Logger LOG = System.getLogger(Probe.class.getName());
 
-    private final Set<String> versions = java.util.concurrent.ConcurrentHashMap.newKeySet();
-    private final Connections connections;
+    private Probe() {}
 
-    Probe(Connections connections) {
-        this.connections = connections;
-    }
-
-    /** Warns of unreachable servers, and fails if none responds. */
-    void run(String prefix, Deadline limit) throws StoreFailure, InterruptedException {
-        // One attempt per server, so that an outage is reported at once.
-        connections.logIn(connections.servers().size(), limit);
-        Deadline most = limit.part(limit.left() / 4 * 3);
-        Map<Server, Future<StatusResponse>> asked = new java.util.LinkedHashMap<>();
+    /**
+     * Selects the first server that responds, and returns the versions. Warns of unreachable servers, and fails if
+     * none responds.
+     *
+     * @param grace the nanoseconds after which one response is enough
+     */
+    static Set<String> run(Connections connections, @Nullable String token, long grace, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        Map<Server, CompletableFuture<StatusResponse>> responses = new LinkedHashMap<>();
         for (Server server : connections.servers()) {
-            CallOptions options = CallOptions.DEFAULT.withDeadlineAfter(Math.max(1, most.left()), TimeUnit.NANOSECONDS);
-            asked.put(
+            responses.put(
                     server,
-                    ClientCalls.futureUnaryCall(
-                            connections.open(server, MaintenanceGrpc.getStatusMethod(), options, false),
-                            StatusRequest.getDefaultInstance()));
-        }
-        // Once a server has responded, the others get only a short time.
-        Deadline little = limit.part(connections.share());
-        while (!most.isOver()
-                && !asked.values().stream().allMatch(Future::isDone)
-                && !(little.isOver() && asked.values().stream().anyMatch(Probe::isAnswered))) {
-            most.pause(TimeUnit.MILLISECONDS.toNanos(1));
-        }
-        Deadline each = limit.part(0);
-        StoreFailure silent = null;
-        List<Server> reached = new ArrayList<>();
-        List<String> unreached = new ArrayList<>();
-        long cluster = 0;
-
-        for (Map.Entry<Server, Future<StatusResponse>> one : asked.entrySet()) {
-            Server server = one.getKey();
-            try {
-                StatusResponse answer = each.await(one.getValue());
-                if (answer == null) {
-                    throw Failures.late(server.shown(), false, null);
-                }
-                checkVersion(server, answer.getVersion());
-                long its = answer.getHeader().getClusterId();
-                if (!reached.isEmpty() && its != cluster) {
-                    throw new StoreFailure(
-                            server.shown() + " and " + reached.get(0).shown() + " belong to two clusters",
-                            "name servers of one cluster only",
-                            false,
-                            null);
-                }
-                cluster = its;
-                reached.add(server);
-            } catch (ExecutionException e) {
-                Throwable cause = e.getCause();
-                StoreFailure trouble = connections.classify(cause == null ? e : cause, server, false);
-                if (!trouble.isConnectionFailure()) {
-                    // A user without the right to read the status may still lock.
-                    LOG.log(Level.WARNING, connections.shown() + ": version not checked: " + trouble.getMessage());
-
-                    reached.add(server);
-                    continue;
-                }
-                unreached.add(trouble.getMessage());
-                silent = silent == null || silent.isUnavailable() ? trouble : silent;
-            } catch (StoreFailure e) {
-                if (!e.isUnavailable()) {
-                    throw e;
-                }
-                unreached.add(e.getMessage());
-                silent = silent == null ? e : silent;
-            }
-        }
-        if (reached.isEmpty() && silent != null) {
-            throw silent;
-        }
-        if (!unreached.isEmpty()) {
-            LOG.log(Level.WARNING, connections.shown() + ": not checked, because it cannot be reached: " + unreached);
-        }
-        connections.use(reached.get(0));
-        // Whether this user may read here at all.
-        Reply<?> unused = connections.call(
-                KVGrpc.getRangeMethod(),
-                RangeRequest.newBuilder()
-                        .setKey(ByteString.copyFromUtf8(prefix + "//"))
-                        .setRangeEnd(ByteString.copyFromUtf8(prefix + "/0"))
-                        .setLimit(1)
-                        .setKeysOnly(true)
-                        .build(),
-                true,
-                limit);
-    }
-
-    Set<String> versions() {
-        return Set.copyOf(versions);
-    }
-
-    private static boolean isAnswered(Future<?> future) {
-        if (!future.isDone()) {
-            return false;
+                    connections.send(
+                            server, MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), token));
         }
         try {
-            Object unused = future.get();
-            return true;
-        } catch (ExecutionException | InterruptedException | java.util.concurrent.CancellationException e) {
-            return false;
+            Deadline most = limit.part(limit.left() / 4 * 3);
+            Deadline least = limit.part(grace);
+            while (!most.isOver()
+                    && !responses.values().stream().allMatch(Future::isDone)
+                    && !(least.isOver() && responses.values().stream().anyMatch(Probe::isAnswered))) {
+                most.pause(TimeUnit.MILLISECONDS.toNanos(1));
+            }
+            return versions(selectServer(connections, responses));
+        } finally {
+            responses.values().forEach(response -> response.cancel(false));
         }
     }
 
-    private void checkVersion(Server server, String version) throws StoreFailure {
-        if (version.matches("([0-2]|3\\.[0-3])\\..*")) {
-            throw new StoreFailure(server.shown() + " is of version " + version, "use etcd 3.4 or later", false, null);
+    private static boolean isAnswered(CompletableFuture<StatusResponse> response) {
+        return response.handle((status, failure) ->
+                        failure == null || !Failures.unwrap(failure).isConnectionFailure())
+                .getNow(false);
+    }
+
+    private static Map<Server, StatusResponse> selectServer(
+            Connections connections, Map<Server, CompletableFuture<StatusResponse>> responses) throws StoreFailure {
+        Map<Server, StatusResponse> statuses = new LinkedHashMap<>();
+        List<Server> reached = new ArrayList<>();
+        List<StoreFailure> unreached = new ArrayList<>();
+        responses.forEach((server, response) -> {
+            if (!response.isDone()) {
+                unreached.add(Failures.late(server.shown(), false, null));
+                return;
+            }
+            try {
+                statuses.put(server, response.join());
+                reached.add(server);
+            } catch (CompletionException e) {
+                StoreFailure failure = Failures.unwrap(e);
+                if (failure.isConnectionFailure()) {
+                    unreached.add(failure);
+                } else {
+                    // A user without the right to read the status may still lock.
+                    LOG.log(Level.DEBUG, connections.shown() + ": version not checked: " + failure.getMessage());
+                    reached.add(server);
+                }
+            }
+        });
+        if (reached.isEmpty()) {
+            throw unreached.stream()
+                    .filter(failure -> !failure.isUnavailable())
+                    .findFirst()
+                    .orElse(unreached.get(0));
         }
-        versions.add("etcd " + version);
+        if (!unreached.isEmpty()) {
+            LOG.log(
+                    Level.WARNING,
+                    connections.shown() + ": not checked, because it cannot be reached: "
+                            + unreached.stream().map(StoreFailure::getMessage).toList());
+        }
+        connections.use(reached.get(0));
+        return statuses;
+    }
+
+    private static Set<String> versions(Map<Server, StatusResponse> statuses) throws StoreFailure {
+        Set<String> versions = new HashSet<>();
+        Map<Long, String> clusters = new LinkedHashMap<>();
+        for (Map.Entry<Server, StatusResponse> each : statuses.entrySet()) {
+            String server = each.getKey().shown();
+            String version = each.getValue().getVersion();
+            if (version.matches("([0-2]|3\\.[0-3])\\..*")) {
+                throw new StoreFailure(server + " is of version " + version, "use etcd 3.4 or later", false, null);
+            }
+            clusters.putIfAbsent(each.getValue().getHeader().getClusterId(), server);
+            if (clusters.size() > 1) {
+                throw new StoreFailure(
+                        String.join(" and ", clusters.values()) + " belong to two clusters",
+                        "name servers of one cluster only",
+                        false,
+                        null);
+            }
+            versions.add("etcd " + version);
+        }
+        return Set.copyOf(versions);
     }
 }

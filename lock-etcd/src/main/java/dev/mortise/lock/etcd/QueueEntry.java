@@ -1,235 +1,168 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.ClaimState.Passed;
-import dev.mortise.lock.etcd.ClaimState.Passing;
+import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
-import dev.mortise.lock.spi.Claim;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
-import java.time.Duration;
-import java.util.Optional;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
+import io.etcd.jetcd.api.RangeRequest;
+import io.etcd.jetcd.api.TxnRequest;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** One claim's key in the queue of a name, during one acquire: creating it, reading its position, and removing it. */
+/**
+ * One claim's position in the queue of a name, during one acquire: creating it, reading it, and turning it into a
+ * grant. A method returns null if the position was lost. Used by the acquiring thread only.
+ */
 final class QueueEntry {
-    private static final Logger LOG = System.getLogger(QueueEntry.class.getName());
-
-    /** The retry delay suggested to the engine. */
-    private static final Duration PAUSE = Duration.ofMillis(20);
-
-    /** Longer ago than any lease is long. */
-    private static final long YEARS = TimeUnit.DAYS.toNanos(3_650);
-
-    private final long seconds;
-    private final StoredLayout keys;
-    private final String key;
-    private final ClaimState state;
     private final Settings settings;
     private final Wire wire;
     private final LeasePool pool;
     private final Claims claims;
-    private final Claim claim;
+    private final Quarantine quarantine;
+    private final ClaimState state;
 
-    QueueEntry(Settings settings, Wire wire, LeasePool pool, Claims claims, Claim claim) {
+    QueueEntry(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine, ClaimState state) {
         this.settings = settings;
         this.wire = wire;
         this.pool = pool;
         this.claims = claims;
-        this.claim = claim;
-        seconds = Settings.seconds(claim);
-        keys = settings.keys(claim.name());
-        key = keys.of(claim.owner());
-        state = claims.getOrCreate(key);
-    }
-
-    long seconds() {
-        return seconds;
-    }
-
-    StoredLayout keys() {
-        return keys;
-    }
-
-    String key() {
-        return key;
+        this.quarantine = quarantine;
+        this.state = state;
     }
 
     ClaimState state() {
         return state;
     }
 
-    /** Creates the key. Retries with a new lease if the first has expired. */
-    Wire.Line enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {
-        for (int i = 0; ; i++) {
-            LeasePool.Lease lease = state.lease();
-            if (lease == null) {
-                lease = i == 0 ? pool.take(seconds, limit) : pool.make(seconds, limit);
-            }
-            boolean before = state.isUnsure();
-            if (!state.enters(lease)) {
-                pool.giveBack(lease);
-                throw StoreFailure.alreadyReleased();
-            }
-            Wire.Line line;
-            long sent = System.nanoTime();
-            try {
-                line = wire.enter(keys, claim.owner(), StoredLayout.value(lease.seconds), lease.id, ifFree, limit);
-            } catch (Wire.LeaseGone e) {
-                // No request on this lease can take effect any more.
-                state.sure();
-                boolean unused = state.take(lease.id);
-                if (i == 2) {
-                    throw e;
-                }
-                continue;
-            } catch (StoreFailure e) {
-                if (!e.mayHaveTakenEffect() && !before) {
-                    state.sure();
-                }
-                throw e;
-            }
-            if (!before) {
-                state.sure();
-            }
-            lease.verify(line.term(), sent);
-            Wire.Entry own = line.own();
-            if (own == null) {
-                return line;
-            }
-            if (own.lease() == lease.id) {
-                state.entered(lease, own.created());
-                return line;
-            }
-            // An earlier call created the key, on a lease of unknown age.
-            LeasePool.Lease its = new LeasePool.Lease(
-                    own.lease(),
-                    StoredLayout.seconds(own.value()),
-                    seconds,
-                    settings.context().nanoTime() - YEARS);
-            pool.giveBack(lease);
-            state.entered(its, own.created());
-            state.sure();
-            return line;
-        }
-    }
-
-    Wire.Line again(Deadline limit) throws StoreFailure, InterruptedException {
-        // Revoking the lease also deletes the key, if it still exists.
-        claims.end(state, limit);
-        return enter(false, limit);
-    }
-
     /**
-     * Reads the queue. If the last keep-alive is old, sends one first, which the read then verifies.
+     * Creates the keys, or finds those of an earlier request.
      *
-     * <p>After a watch event ({@code told}), a serializable read comes first, because a quorum read waits for pending
-     * writes. A stale result is safe: keys are ordered by creation, so none can appear ahead later. That read proves
-     * nothing about the lease.
-     */
-    Wire.Line look(boolean told, Deadline limit) throws StoreFailure, InterruptedException {
-        LeasePool.Lease lease = state.lease();
-        if (lease == null) {
-            return new Wire.Line(null, false, null, 0);
-        }
-        long sent = settings.context().nanoTime();
-        if (told && lease.age(sent) < lease.nanos() / 2) {
-            Wire.Line line = wire.look(keys, claim.owner(), state.created(), true, limit);
-            if (line.own() != null && line.own().created() == state.created() && line.ahead() == null) {
-                return line;
-            }
-        }
-        long left = 1;
-        if (lease.age(sent) > lease.nanos() / 6) {
-            Wire.Proof proof = wire.beat(lease.id).await(limit.part(limit.left() / 2));
-            lease.beaten(sent, proof);
-            left = proof.seconds();
-        }
-        long asked = System.nanoTime();
-        Wire.Line line = wire.look(keys, claim.owner(), state.created(), false, limit);
-        lease.verify(line.term(), asked);
-        // The key can briefly outlive its lease, and a new leader may not know the lease yet.
-        return left == 0 ? new Wire.Line(null, false, line.ahead(), line.term()) : line;
-    }
-
-    /**
-     * Returns the queue as seen by this client's delete of the key ahead, which saves a read. Returns null if there
-     * was no such delete, or this key was not next.
-     */
-    Wire.@Nullable Line passed(Wire.Entry ahead, Deadline limit) throws InterruptedException {
-        Passing passing = state.passing();
-        LeasePool.Lease lease = state.lease();
-        if (passing == null || lease == null || !passing.key().equals(ahead.key())) {
-            return null;
-        }
-        state.setPassing(null);
-        try {
-            Optional<Passed> left = limit.await(passing.left());
-            Passed passed = left == null ? null : left.orElse(null);
-            Wire.Entry next = passed == null ? null : passed.left().next();
-            if (passed == null || next == null || !next.key().equals(key) || next.created() != state.created()) {
-                return null;
-            }
-            lease.verify(passed.left().term(), passed.asked());
-            return new Wire.Line(next, false, null, passed.left().term());
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
-        }
-    }
-
-    /**
-     * Returns the grant, counted from the last verified keep-alive. Sends another if half of the lease has passed.
-     *
-     * @return null if the claim has ended meanwhile; it then has no lease
+     * @param ifFree whether to stay out of a queue that is not empty; the state then has no token
      */
     @Nullable
-    Attempt granted(long created, Deadline limit) throws StoreFailure, InterruptedException {
-        LeasePool.Lease lease = state.lease();
-        if (lease == null) {
-            throw new IllegalStateException("granted without a lease: " + keys);
+    QueueView enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {
+        if (state.token() != 0) {
+            return read(limit);
         }
-        while (lease.age(settings.context().nanoTime()) > lease.nanos() / 2) {
-            if (limit.isOver()) {
-                throw Failures.late(wire.shown(), true, null);
+        RangeRequest.Builder head = Ops.oldest(state.keys(), QueueView.LIMIT);
+        boolean comparesQueue = ifFree && wire.transport().supportsRanges();
+        if (ifFree && !comparesQueue && !state.isInDoubt()) {
+            List<Entry> others = wire.read(head, limit);
+            if (!others.isEmpty()
+                    && others.stream().noneMatch(entry -> entry.key().equals(state.marker()))) {
+                return view(others, 0, limit);
             }
-            Wire.Line line = look(false, limit);
-            if (line.own() == null || line.own().created() != created) {
-                claims.end(state, limit);
+        }
+        TxnRequest.Builder request = state.create()
+                .addFailure(Ops.get(state.key()))
+                .addFailure(Ops.get(state.marker()))
+                .addFailure(Ops.get(head));
+        if (comparesQueue) {
+            request.addCompare(Ops.allCreatedAt(state.keys(), 0));
+        } else {
+            request.addCompare(Ops.absent(state.key()))
+                    .addCompare(Ops.absent(state.marker()))
+                    .addSuccess(Ops.get(Ops.newest(state.keys(), QueueView.LIMIT + 2)));
+        }
+        long sent = settings.now();
+        Result result;
+        try {
+            result = claims.create(state, request, limit);
+        } catch (Failures.LeaseGone e) {
+            return null;
+        }
+        if (!result.succeeded()) {
+            return notCreated(result, comparesQueue, sent, limit);
+        }
+        if (comparesQueue) {
+            return QueueView.EMPTY;
+        }
+        // The two newest keys are our own.
+        List<Entry> newest = result.reads().get(0);
+        return view(newest.subList(2, newest.size()), result.revision(), limit);
+    }
+
+    private @Nullable QueueView notCreated(Result result, boolean comparedQueue, long sent, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        List<Entry> key = result.reads().get(0);
+        List<Entry> marker = result.reads().get(1);
+        List<Entry> head = result.reads().get(2);
+        if (key.isEmpty()) {
+            return comparedQueue && marker.isEmpty() && !head.isEmpty() ? view(head, 0, limit) : null;
+        }
+        if (key.get(0).lease() != state.lease().id()) {
+            claims.forget(state);
+            throw new StoreFailure(
+                    "another client has a claim with this owner", "make a new claim for a new attempt", false, null);
+        }
+        state.seen(key.get(0).created(), sent);
+        return read(limit);
+    }
+
+    /** Reads the keys ahead through a quorum. */
+    @Nullable
+    QueueView read(Deadline limit) throws StoreFailure, InterruptedException {
+        Result result = confirm(ahead(), limit);
+        return result == null ? null : view(result.reads().get(1), result.revision(), limit);
+    }
+
+    /**
+     * Reads from one member first, because a quorum read waits for pending writes. A stale result is safe: no key can
+     * appear ahead later.
+     */
+    @Nullable
+    QueueView readAfterEvent(Deadline limit) throws StoreFailure, InterruptedException {
+        List<List<Entry>> reads = wire.txn(List.of(
+                        Ops.get(Ops.key(state.key()).setSerializable(true)), Ops.get(ahead().setSerializable(true))))
+                .await(limit)
+                .reads();
+        return state.isShownBy(reads.get(0)) && reads.get(1).isEmpty() ? QueueView.EMPTY : read(limit);
+    }
+
+    /** Whether both keys are unchanged. Unlike {@link #read}, its cost does not grow with the queue. */
+    boolean isStillBehind(Entry other, Deadline limit) throws StoreFailure, InterruptedException {
+        Result result = confirm(Ops.key(other.key()), limit);
+        return result != null && result.reads().get(1).contains(other);
+    }
+
+    /** Call when the claim is first. Confirms the key and the lease if half of the lease has passed. */
+    @Nullable
+    Attempt grant(Deadline limit) throws StoreFailure, InterruptedException {
+        while (settings.now() - state.since() > state.lease().nanos() / 2) {
+            if (limit.isOver()) {
+                throw Failures.late(wire.transport().server(), true, null);
+            }
+            if (read(limit) == null) {
                 return null;
             }
         }
-        return Attempt.granted(claim.granted(lease.length(), created, lease.since()));
+        return Attempt.granted(state.grant());
     }
 
-    static Attempt held(Wire.@Nullable Entry by) throws StoreFailure {
-        // The full lease is an upper bound; the exact remainder would cost a round trip.
-        return by == null
-                ? Attempt.held(PAUSE)
-                : Attempt.held(PAUSE, Duration.ofSeconds(StoredLayout.seconds(by.value())));
-    }
-
-    /** Leaves the queue at the end of the patience. */
-    Attempt giveUp(Deadline limit) throws StoreFailure, InterruptedException {
-        Wire.Left left = wire.leave(keys, claim.owner(), limit);
-        claims.forget(key, state, left, limit);
-        Wire.Entry oldest = left.oldest();
-        return held(oldest == null || oldest.key().equals(key) ? null : oldest);
-    }
-
-    /** Leaves the queue after an interrupt. If that fails, the engine's release does it. */
-    void withdraw() {
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            state.release();
-            if (state.lease() != null) {
-                claims.forget(key, state, wire.leave(keys, claim.owner(), limit), limit);
-            }
-        } catch (StoreFailure e) {
-            LOG.log(Level.DEBUG, "leaving the line after an interrupt", e);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
+    /** Keeps the lease alive, and reads the own key and {@code also} through a quorum. */
+    private @Nullable Result confirm(RangeRequest.Builder also, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        if (!pool.refresh(state.lease(), limit)) {
+            return null;
         }
+        SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();
+        long sent = settings.now();
+        Result result = wire.txn(List.of(Ops.get(state.key()), Ops.get(also))).await(limit);
+        state.lease().confirm(keepAlive, result.term());
+        if (!state.isShownBy(result.reads().get(0))) {
+            return null;
+        }
+        state.seen(state.token(), sent);
+        return result;
+    }
+
+    private RangeRequest.Builder ahead() {
+        return Ops.newest(state.keys(), QueueView.LIMIT).setMaxCreateRevision(state.token() - 1);
+    }
+
+    private QueueView view(List<Entry> read, long revision, Deadline limit) throws StoreFailure, InterruptedException {
+        QueueView view = QueueView.of(read, revision);
+        quarantine.check(state.keys(), view.ahead(), limit);
+        return view;
     }
 }

@@ -1,142 +1,152 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.ClaimState.Passed;
-import dev.mortise.lock.etcd.ClaimState.Passing;
+import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
-import java.util.Optional;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
-/** Deletes a claim's key, and can create the next local waiter's key in the same transaction. Thread-safe. */
+/**
+ * Deletes a claim's key and marker, and can create those of the next local waiter in the same transaction.
+ * Thread-safe.
+ */
 final class Release {
     private static final Logger LOG = System.getLogger(Release.class.getName());
 
+    /** A local waiter, and the receiver of its grant. */
+    record Successor(Claim claim, Consumer<Attempt> passed) {}
+
     private final Settings settings;
     private final Wire wire;
-    private final LeasePool pool;
     private final Claims claims;
 
-    Release(Settings settings, Wire wire, LeasePool pool, Claims claims) {
+    Release(Settings settings, Wire wire, Claims claims) {
         this.settings = settings;
         this.wire = wire;
-        this.pool = pool;
         this.claims = claims;
     }
 
-    boolean release(Claim claim) {
-        return release(claim, (keys, state, limit) -> wire.leave(keys, claim.owner(), limit));
-    }
-
-    boolean release(Claim claim, Claim next, Consumer<Attempt> passed) {
-        return release(claim, (keys, state, limit) -> pass(claim, keys, state, next, passed, limit));
-    }
-
-    private boolean release(Claim claim, Removal removal) {
+    boolean release(Claim claim, @Nullable Successor successor) {
         StoredLayout keys = settings.keys(claim.name());
-        String tried = "release " + keys;
-        String key = keys.of(claim.owner());
-        ClaimState state = claims.getOrCreate(key);
-        state.release();
-        Passing passing = claims.startRelease(keys, key, state);
+        ClaimState state = claims.get(claim);
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            long asked = System.nanoTime();
-            Wire.Left left = removal.of(keys, state, limit);
-            passing.left().complete(Optional.of(new Passed(left, asked)));
-            claims.forget(key, state, left, limit);
-            Wire.Entry own = left.own();
-            if (own == null && left.again()) {
-                throw StoreFailure.temporary(
-                        "an earlier request had no answer, and may have ended it", "ask again", true, null);
+            if (state == null) {
+                return delete(keys, claim, null, false, limit);
             }
-            return own != null
-                    && left.oldest() != null
-                    && own.key().equals(left.oldest().key());
+            if (state.isRevoked() && !state.expireIfDue(settings.now()) && !claims.isClosed()) {
+                // The engine releases a lost lease at once, but the holder may work until its deadline.
+                return false;
+            }
+            state.beginRelease();
+            try {
+                claims.settle(state, limit);
+                ClaimState next = successor == null ? null : prepare(state, successor.claim(), limit);
+                return successor == null || next == null
+                        ? delete(keys, claim, state, false, limit)
+                        : pass(state, next, successor.passed(), limit);
+            } finally {
+                state.endRelease();
+            }
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), tried);
+            throw e.toException(wire.shown(), "release " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
-        } finally {
-            claims.endRelease(keys, passing);
         }
-    }
-
-    private interface Removal {
-        Wire.Left of(StoredLayout keys, ClaimState state, Deadline limit) throws StoreFailure, InterruptedException;
     }
 
     /**
-     * Deletes the key and, if no other key is queued, creates the key of {@code next} in the same transaction. Without
-     * a response, the new key's lease is revoked first, so that a late transaction fails as a whole.
+     * Returns whether the claim held the lock.
+     *
+     * @param repeated whether an earlier request may have deleted the keys
      */
-    private Wire.Left pass(
-            Claim claim, StoredLayout keys, ClaimState state, Claim next, Consumer<Attempt> passed, Deadline limit)
+    private boolean delete(StoredLayout keys, Claim claim, @Nullable ClaimState state, boolean repeated, Deadline limit)
             throws StoreFailure, InterruptedException {
-        LeasePool.Lease lease = null;
-        if (state.created() != 0 && next.lease().compareTo(Settings.LONGEST) <= 0) {
-            try {
-                lease = pool.take(Settings.seconds(next), limit.part(limit.left() / 4));
-            } catch (StoreFailure e) {
-                LOG.log(Level.DEBUG, "no lease for the next one, who asks himself", e);
+        Call<Result> call = wire.txn(readAndDelete(keys, claim));
+        Result result = call.await(limit);
+        if (state != null) {
+            claims.forget(state);
+        }
+        return wasFirst(result, keys.of(claim.owner()), repeated || call.leftUnanswered());
+    }
+
+    private static List<RequestOp> readAndDelete(StoredLayout keys, Claim claim) {
+        List<RequestOp> operations = new ArrayList<>(List.of(Ops.get(Ops.oldest(keys, 2))));
+        operations.addAll(Claims.deletes(keys, claim));
+        return operations;
+    }
+
+    private static boolean wasFirst(Result deleted, String key, boolean repeated) throws StoreFailure {
+        List<Entry> oldest = deleted.reads().get(0);
+        for (Entry entry : oldest) {
+            if (entry.key().equals(key)) {
+                return entry.created() == oldest.get(0).created();
             }
         }
-        if (lease == null) {
-            return wire.leave(keys, claim.owner(), limit);
+        if (repeated) {
+            throw StoreFailure.temporary(
+                    "an earlier request had no answer, and may have ended it", "ask again", true, null);
         }
-        String key = keys.of(next.owner());
-        ClaimState its = new ClaimState();
-        boolean unused = its.enters(lease);
-        claims.put(key, its);
-        Wire.Left left = null;
-        boolean gone = false;
+        return false;
+    }
+
+    /** Returns null if the successor must send its own request. */
+    private @Nullable ClaimState prepare(ClaimState state, Claim next, Deadline limit) throws InterruptedException {
+        if (!wire.transport().supportsRanges()
+                || state.token() == 0
+                || next.lease().compareTo(Settings.LONGEST) > 0) {
+            return null;
+        }
         try {
-            long sent = System.nanoTime();
-            left = wire.pass(
-                    keys,
-                    claim.owner(),
-                    state.created(),
-                    next.owner(),
-                    StoredLayout.value(lease.seconds),
-                    lease.id,
-                    limit.part(limit.left() / 3));
-            Wire.Entry made = left == null ? null : left.next();
-            if (left == null || made == null || !made.key().equals(key)) {
-                its.sure();
-            } else {
-                its.entered(lease, made.created());
-                lease.verify(left.term(), sent);
-                if (lease.age(settings.context().nanoTime()) <= lease.nanos() / 2) {
-                    its.sure();
-                    passed.accept(Attempt.granted(next.granted(lease.length(), made.created(), lease.since())));
-                    return left;
-                }
-            }
-        } catch (Wire.LeaseGone e) {
-            gone = true;
+            return claims.add(next, limit.part(limit.left() / 4));
         } catch (StoreFailure e) {
-            LOG.log(Level.DEBUG, "a release that was to enter the next one", e);
-            if (!e.mayHaveTakenEffect()) {
-                its.sure();
-            }
+            LOG.log(Level.DEBUG, "no lease for the next local waiter", e);
+            return null;
         }
-        boolean unsure = its.isUnsure() && !gone;
-        if (unsure) {
+    }
+
+    /** Deletes the claim's keys and, if no other claim is queued, creates those of {@code next}. */
+    private boolean pass(ClaimState state, ClaimState next, Consumer<Attempt> passed, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        TxnRequest.Builder request = next.create()
+                .addCompare(Ops.createdAt(state.key(), state.token()))
+                .addCompare(Ops.allCreatedAt(state.keys(), state.token()))
+                .addAllSuccess(Claims.deletes(state.keys(), state.claim()))
+                .addAllFailure(readAndDelete(state.keys(), state.claim()));
+        try {
+            Result result;
             try {
-                claims.end(its, limit);
+                result = claims.create(next, request, limit);
             } catch (StoreFailure e) {
-                throw e.orEffect(true);
+                // A full database or an ended lease must not prevent the release.
+                if (e.isUnavailable()) {
+                    throw e;
+                }
+                claims.remove(next, limit);
+                return delete(state.keys(), state.claim(), state, next.isInDoubt() || e.mayHaveTakenEffect(), limit);
             }
-        } else if (!gone) {
-            pool.giveBack(lease);
+            claims.forget(state);
+            if (!result.succeeded()) {
+                claims.abandon(next, limit);
+                return wasFirst(result, state.key(), next.isInDoubt());
+            }
+            if (settings.now() - next.since() > next.lease().nanos() / 2) {
+                claims.remove(next, limit);
+            } else {
+                passed.accept(Attempt.granted(next.grant()));
+            }
+            return true;
+        } catch (StoreFailure e) {
+            throw e.orEffect(true);
+        } finally {
+            next.endAcquire(settings.now());
         }
-        claims.remove(key, its);
-        if (left != null) {
-            return left;
-        }
-        left = wire.leave(keys, claim.owner(), limit);
-        return new Wire.Left(left.own(), left.oldest(), left.next(), left.term(), left.again() || unsure);
     }
 }

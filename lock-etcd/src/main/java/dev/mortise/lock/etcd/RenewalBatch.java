@@ -1,30 +1,39 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.SharedLease.KeepAlive;
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Future;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Renews claims: sends a keep-alive for each lease, then reads the keys through a quorum to confirm both the keys and
- * the leader's term.
+ * One renewal: sends a keep-alive for each lease, then reads the keys through a quorum to confirm both the keys and
+ * the leader's term. Used by one thread.
  */
 final class RenewalBatch {
-    private static final Logger LOG = System.getLogger(RenewalBatch.class.getName());
 
-    /** Keys read per transaction. etcd allows 128 operations by default. */
-    private static final int BATCH = 100;
+    /** Leases in flight. When time runs out, the earlier windows still count. */
+    private static final int WINDOW = 8;
 
+    private record Held(Grant grant, ClaimState state) {}
+
+    private record Read(List<Held> claims, Call<Result> call) {}
+
+    private final List<Grant> live = new ArrayList<>();
+    private final List<Grant> ended = new ArrayList<>();
+    private final List<Held> expired = new ArrayList<>();
+    private @Nullable StoreFailure failure;
     private final Settings settings;
     private final Wire wire;
     private final Claims claims;
@@ -35,142 +44,135 @@ final class RenewalBatch {
         this.claims = claims;
     }
 
-    /** One grant of a renewal. */
-    private static final class Asked {
-        final Grant grant;
-        final String key;
-        long lease;
-        long sent;
-        Wire.Proof proof = Wire.Proof.NONE;
-        Wire.@Nullable Beat beat;
-        Wire.@Nullable Entry entry;
-        boolean seen;
-
-        /** The leader's term when the key was read. */
-        long term;
-
-        Asked(Grant grant, String key) {
-            this.grant = grant;
-            this.key = key;
-        }
-    }
-
     Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
-        List<Grant> live = new ArrayList<>();
-        List<Grant> ended = new ArrayList<>();
+        if (claims.isClosed()) {
+            throw StoreFailure.closed().toException(wire.shown(), tried);
+        }
+        List<Held> pending = new ArrayList<>();
+        for (Grant grant : grants) {
+            ClaimState state = claims.get(grant.claim());
+            if (state == null || state.token() != grant.token()) {
+                ended.add(grant);
+            } else {
+                (state.expireIfDue(settings.now()) ? expired : pending).add(new Held(grant, state));
+            }
+        }
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            List<Asked> known = new ArrayList<>();
-            List<Asked> unknown = new ArrayList<>();
-            for (Grant grant : grants) {
-                Asked asked = new Asked(grant, settings.keys(grant.name()).of(grant.owner()));
-                ClaimState state = claims.get(asked.key);
-                LeasePool.Lease lease = state == null ? null : state.lease();
-                if (lease != null && state != null && state.created() == grant.token()) {
-                    asked.lease = lease.id;
-                    known.add(asked);
-                } else {
-                    unknown.add(asked);
-                }
+            // The second round is for claims whose leader changed between the keep-alive and the read.
+            for (int round = 0; round < 2; round++) {
+                pending = renewAll(pending, limit);
             }
-            lookAt(unknown, limit);
-            for (Asked each : unknown) {
-                if (!each.seen) {
-                    continue;
+            for (Held held : expired) {
+                if (held.state().isLeftToKeeper(settings.now())) {
+                    claims.remove(held.state(), limit);
+                    ended.add(held.grant());
                 }
-                if (each.entry == null || each.entry.created() != each.grant.token()) {
-                    ended.add(each.grant);
-                } else {
-                    each.lease = each.entry.lease();
-                    known.add(each);
-                }
-            }
-            List<Asked> left = known;
-            for (int i = 0; i < 2 && !left.isEmpty() && !limit.isOver(); i++) {
-                beat(left, limit.part(limit.left() / 3));
-                beat(left.stream().filter(each -> each.proof.seconds() < 0).toList(), limit.part(limit.left() / 3));
-                // The read must follow the keep-alives, to verify their term.
-                lookAt(left, limit);
-                left.forEach(each -> judge(each, live, ended));
-                // Retry those whose leader changed in between.
-                left = left.stream()
-                        .filter(each -> each.seen
-                                && each.entry != null
-                                && each.proof.seconds() > 0
-                                && each.term != each.proof.term())
-                        .toList();
-            }
-            if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
-                throw Failures.late(wire.shown(), true, null);
             }
         } catch (StoreFailure e) {
-            if (live.isEmpty() && ended.isEmpty()) {
-                throw e.toException(wire.shown(), tried);
-            }
-            LOG.log(Level.DEBUG, "some are unknown", e);
+            failure = e;
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
+        }
+        if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
+            throw (failure == null ? Failures.late(wire.transport().server(), true, null) : failure)
+                    .orEffect(true)
+                    .toException(wire.shown(), tried);
         }
         return Renewal.of(live, ended);
     }
 
-    private void beat(List<Asked> all, Deadline limit) throws InterruptedException {
-        for (Asked each : all) {
-            each.sent = settings.context().nanoTime();
-            each.beat = wire.beat(each.lease);
-        }
-        for (Asked each : all) {
-            if (each.beat != null) {
-                each.proof = each.beat.await(limit);
+    /** Returns the claims to retry. */
+    private List<Held> renewAll(List<Held> all, Deadline limit) throws InterruptedException {
+        Map<SharedLease, List<Held>> byLease =
+                all.stream().collect(Collectors.groupingBy(held -> held.state().lease()));
+        List<Held> retry = new ArrayList<>();
+        for (List<SharedLease> window : split(List.copyOf(byLease.keySet()), WINDOW)) {
+            Map<SharedLease, KeepAlive> keepAlives = keepAlive(window, limit);
+            if (limit.isOver()) {
+                return List.of();
             }
+            List<Held> some =
+                    window.stream().map(byLease::get).flatMap(List::stream).toList();
+            for (Read read : split(some, Wire.BATCH).stream().map(this::read).toList()) {
+                Result result = await(read.call(), limit);
+                for (int i = 0; result != null && i < read.claims().size(); i++) {
+                    Held held = read.claims().get(i);
+                    if (!judge(
+                            held,
+                            result.reads().get(i),
+                            keepAlives.get(held.state().lease()),
+                            result.term())) {
+                        retry.add(held);
+                    }
+                }
+            }
+        }
+        return retry;
+    }
+
+    /** Reuses a recent response that an earlier call had no time to confirm. */
+    private Map<SharedLease, KeepAlive> keepAlive(List<SharedLease> leases, Deadline limit)
+            throws InterruptedException {
+        long sent = settings.now();
+        Map<SharedLease, KeepAlive> answered = new HashMap<>();
+        Map<SharedLease, Call<Ttl>> calls = new HashMap<>();
+        for (SharedLease lease : leases) {
+            KeepAlive earlier = lease.unconfirmed();
+            if (earlier != null && sent - earlier.sent() < lease.nanos() / 4) {
+                answered.put(lease, earlier);
+            } else {
+                calls.put(lease, wire.keepAlive(lease.id()));
+            }
+        }
+        for (Map.Entry<SharedLease, Call<Ttl>> call : calls.entrySet()) {
+            Ttl response = await(call.getValue(), limit);
+            KeepAlive keepAlive = response == null ? null : call.getKey().answered(sent, response);
+            if (keepAlive != null) {
+                answered.put(call.getKey(), keepAlive);
+            }
+        }
+        return answered;
+    }
+
+    private Read read(List<Held> some) {
+        return new Read(
+                some,
+                wire.txn(some.stream().map(held -> Ops.get(held.state().key())).toList()));
+    }
+
+    /**
+     * Returns false if the key exists but its lease is unconfirmed. A new leader may not have loaded the lease yet.
+     */
+    private boolean judge(Held held, List<Entry> key, @Nullable KeepAlive keepAlive, long term) {
+        ClaimState state = held.state();
+        if (state.expireIfDue(settings.now())) {
+            expired.add(held);
+        } else if (!state.isShownBy(key)) {
+            state.markRevoked();
+            ended.add(held.grant());
+        } else if (keepAlive == null || !state.lease().confirm(keepAlive, term)) {
+            return false;
+        } else if (state.renew(keepAlive.sent())) {
+            live.add(held.grant().renewed(Duration.ofSeconds(state.lease().seconds()), keepAlive.sent()));
+        } else {
+            expired.add(held);
+        }
+        return true;
+    }
+
+    private <T> @Nullable T await(Call<T> call, Deadline limit) throws InterruptedException {
+        try {
+            return call.await(limit);
+        } catch (StoreFailure e) {
+            failure = e;
+            return null;
         }
     }
 
-    /** Reads the keys. Throws only if none could be read. */
-    private void lookAt(List<Asked> all, Deadline limit) throws StoreFailure, InterruptedException {
-        all.forEach(each -> each.seen = false);
-        for (int from = 0; from < all.size(); from += BATCH) {
-            List<Asked> some = all.subList(from, Math.min(all.size(), from + BATCH));
-            try {
-                Wire.Found found = wire.find(some.stream().map(each -> each.key).toList(), limit);
-                Map<String, Wire.Entry> there = new HashMap<>();
-                found.entries().forEach(entry -> there.put(entry.key(), entry));
-                for (Asked each : some) {
-                    each.seen = true;
-                    each.entry = there.get(each.key);
-                    each.term = found.term();
-                }
-            } catch (StoreFailure e) {
-                if (from == 0) {
-                    throw e;
-                }
-                LOG.log(Level.DEBUG, "some are unknown", e);
-                return;
-            }
-        }
-    }
-
-    private void judge(Asked asked, List<Grant> live, List<Grant> ended) {
-        if (!asked.seen) {
-            return;
-        }
-        Grant grant = asked.grant;
-        ClaimState state = claims.get(asked.key);
-        if (asked.entry == null || asked.entry.created() != grant.token()) {
-            ended.add(grant);
-            // After a release the lease may belong to another claim, and must not be revoked.
-            if (state != null && state.take(asked.lease)) {
-                claims.remove(asked.key, state);
-                Future<?> unused = wire.revokeSoon(asked.lease);
-            }
-        } else if (asked.proof.seconds() > 0 && asked.proof.term() == asked.term) {
-            LeasePool.Lease lease = state == null ? null : state.lease();
-            if (lease != null && lease.id == asked.lease) {
-                lease.proven(asked.sent);
-            }
-            Duration length = Duration.ofSeconds(asked.proof.seconds());
-            live.add(grant.renewed(length.compareTo(grant.lease()) < 0 ? length : grant.lease(), asked.sent));
-        }
-        // A key whose lease is not found stays unknown: a new leader may not have loaded it yet.
+    private static <T> List<List<T>> split(List<T> all, int size) {
+        return IntStream.iterate(0, from -> from < all.size(), from -> from + size)
+                .mapToObj(from -> all.subList(from, Math.min(all.size(), from + size)))
+                .toList();
     }
 }

@@ -13,6 +13,24 @@ record Settings(String prefix, BackendContext context) {
         return StoredLayout.of(prefix, name);
     }
 
+    /** The start of the key range of all locks. */
+    String firstKey() {
+        return prefix + "//";
+    }
+
+    String endKey() {
+        return prefix + "/0";
+    }
+
+    long now() {
+        return context.nanoTime();
+    }
+
+    /** The nanoseconds without a response after which a request is resent. A call has time for four attempts. */
+    long resendAfter() {
+        return context.callTimeout().toNanos() / 4;
+    }
+
     /** The time limit of a call. It leaves part of the call timeout for scheduling delays. */
     Duration budget() {
         return Duration.ofNanos(Math.max(1, context.callTimeout().toNanos() / 100 * 85));

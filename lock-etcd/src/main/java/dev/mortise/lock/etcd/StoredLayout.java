@@ -5,16 +5,21 @@ import dev.mortise.lock.internal.StoreFailure;
 import java.util.regex.Pattern;
 
 /**
- * What a lock's name is called in the store: {@code <prefix>//<name>/<owner>}, one key for each who holds it or waits for it.
- * No name begins with another's, because a slash ends it and none is left in it; nor does a prefix reach into another's names,
- * because none has two slashes in it.
+ * The keys of one lock. Each claim has a key {@code PREFIX//NAME/OWNER} on an etcd lease, and a marker {@code
+ * PREFIX//NAME0 marker/OWNER} without one. Encoded names contain no slash or space, and prefixes no double slash, so
+ * the keys of different locks never mix.
+ *
+ * <p>The digit follows the slash in ASCII, so the markers come directly after the claim keys. One range covers both,
+ * while clients of layout 1 read only the claim keys.
  */
 final class StoredLayout {
     /** What stands before everything that Mortise keeps, if nothing else is asked for. */
     static final String PREFIX = "mortise";
 
-    /** What each value begins with: the version of this layout. */
+    /** The version of the value format. */
     private static final String FORMAT = "1:";
+
+    private static final String MARKER = "0 marker/";
 
     private static final Pattern VALUES = Pattern.compile(FORMAT + "\\d{1,10}");
 
@@ -60,9 +65,36 @@ final class StoredLayout {
         return start;
     }
 
-    /** The first key after all that owners can have here: what comes after the slash. */
+    /** The exclusive end of the claim keys. */
+    String endOfClaims() {
+        return stem() + "0";
+    }
+
+    /** The exclusive end of the claim keys and markers. */
     String end() {
-        return start.substring(0, start.length() - 1) + '0';
+        return stem() + "0!";
+    }
+
+    private String stem() {
+        return start.substring(0, start.length() - 1);
+    }
+
+    String marker(String owner) {
+        return stem() + MARKER + owner;
+    }
+
+    static boolean isMarker(String key) {
+        return key.contains(MARKER);
+    }
+
+    /** The claim key that belongs to a marker. */
+    static String claimKey(String marker) {
+        return marker.replaceFirst(MARKER, "/");
+    }
+
+    /** The key that cancels one claim's pending create requests. No lock has an empty name, so it is in no queue. */
+    static String tombstone(String prefix, long lease, long serial) {
+        return prefix + "///" + Long.toHexString(lease) + "-" + serial;
     }
 
     String of(String owner) {
@@ -71,7 +103,7 @@ final class StoredLayout {
 
     /** The owner whose key it is. */
     String owner(String key) {
-        return key.substring(start.length());
+        return claimKey(key).substring(start.length());
     }
 
     /** What stands in an owner's key. */

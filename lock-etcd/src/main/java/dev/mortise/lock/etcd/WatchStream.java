@@ -1,13 +1,14 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.Wire.Departures;
-import dev.mortise.lock.etcd.Wire.Watching;
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Threads;
 import io.etcd.jetcd.api.Event;
 import io.etcd.jetcd.api.WatchCancelRequest;
 import io.etcd.jetcd.api.WatchCreateRequest;
 import io.etcd.jetcd.api.WatchRequest;
 import io.etcd.jetcd.api.WatchResponse;
+import io.grpc.ClientCall;
+import io.grpc.stub.ClientCalls;
+import io.grpc.stub.StreamObserver;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
@@ -16,178 +17,155 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
-/** The stream for watches. It routes events to each watch, and ends all watches when it breaks. */
-final class WatchStream extends SharedStream<WatchRequest, WatchResponse> {
+/**
+ * The gRPC stream that all watches share. It routes events to each watch, and ends all watches when it breaks.
+ * Thread-safe; listeners run without its monitor.
+ */
+final class WatchStream implements StreamObserver<WatchResponse> {
     private static final Logger LOG = System.getLogger(WatchStream.class.getName());
 
-    /** Watches without an id yet, in request order. The create responses arrive in that order. */
-    private final Deque<Signal> asked = new ArrayDeque<>();
+    /** Watches without an id yet. The create responses arrive in this order. */
+    private final Deque<Subscription> requested = new ArrayDeque<>();
 
-    private final Map<Long, Signal> signals = new HashMap<>();
+    private final Map<Long, Subscription> active = new HashMap<>();
+    private final AtomicBoolean over = new AtomicBoolean();
+    private final ClientCall<WatchRequest, WatchResponse> call;
+    private final int position;
 
-    WatchStream(Connections connections, Current<WatchStream> current) {
-        super(connections, current);
+    WatchStream(ClientCall<WatchRequest, WatchResponse> call, int position) {
+        this.call = call;
+        this.position = position;
     }
 
-    @Override
-    String what() {
-        return "watches";
-    }
+    private final class Subscription {
+        final Watching watching = new Watching(closed -> remove(this));
+        final Watching.@Nullable Departures to;
+        long id = -1;
+        boolean unwanted;
 
-    /** Watches from the current revision, because etcd delivers past events only every 100 ms. */
-    Watching watch(WatchCreateRequest.Builder what, @Nullable Departures to) {
-        Signal signal = new Signal(this, to);
-        boolean over;
-        synchronized (lock) {
-            over = isOver();
-            if (!over) {
-                asked.add(signal);
-                boolean unused = send(WatchRequest.newBuilder()
-                        .setCreateRequest(what.addFilters(WatchCreateRequest.FilterType.NOPUT))
-                        .build());
-            }
-        }
-        if (over) {
-            signal.end();
-        }
-        return signal;
-    }
-
-    private void remove(Signal signal) {
-        synchronized (lock) {
-            signal.unwanted = true;
-            if (signal.id >= 0 && signals.remove(signal.id) != null && !isOver()) {
-                cancelWatch(signal.id);
-            }
-        }
-    }
-
-    /** The lock is held. */
-    private void cancelWatch(long id) {
-        boolean unused = send(WatchRequest.newBuilder()
-                .setCancelRequest(WatchCancelRequest.newBuilder().setWatchId(id))
-                .build());
-    }
-
-    @Override
-    void take(WatchResponse answer) {
-        Signal signal;
-        synchronized (lock) {
-            signal = answer.getCreated() ? asked.poll() : signals.get(answer.getWatchId());
-            if (signal == null) {
-                return;
-            }
-            if (answer.getCreated() && !answer.getCanceled()) {
-                if (signal.unwanted) {
-                    cancelWatch(answer.getWatchId());
-                    return;
-                }
-                signal.id = answer.getWatchId();
-                signals.put(signal.id, signal);
-            }
-        }
-        if (answer.getCanceled()) {
-            LOG.log(Level.DEBUG, store() + ": a watch was refused: " + answer.getCancelReason());
-            if (answer.getCancelReason().contains("permission denied")
-                    || answer.getCancelReason().contains("invalid auth token")) {
-                // A stream keeps its first auth token. The next unary call tells a stale token from missing rights.
-                cancel("another token is needed");
-            }
-            signal.end();
-        } else if (answer.getCreated()) {
-            signal.begin(answer.getHeader().getRevision());
-        } else if (answer.getEventsCount() > 0) {
-            signal.events(answer.getEventsList());
-        }
-    }
-
-    @Override
-    Runnable drop() {
-        List<Signal> all = new ArrayList<>(signals.values());
-        all.addAll(asked);
-        signals.clear();
-        asked.clear();
-        return () -> all.forEach(Signal::end);
-    }
-
-    private static final class Signal implements Watching {
-        private final WatchStream on;
-        private final @Nullable Departures to;
-
-        /** Assigned by etcd; negative until then. The stream's lock guards this and {@link #unwanted}. */
-        private long id = -1;
-
-        private boolean unwanted;
-        private final long made = System.nanoTime();
-        private final CompletableFuture<Boolean> begun = new CompletableFuture<>();
-        private final CompletableFuture<Boolean> told = new CompletableFuture<>();
-        private volatile boolean broken;
-
-        Signal(WatchStream on, @Nullable Departures to) {
-            this.on = on;
+        Subscription(Watching.@Nullable Departures to) {
             this.to = to;
         }
 
-        void begin(long revision) {
-            if (to != null) {
-                to.begun(revision);
+        void deliver(WatchResponse response) {
+            if (response.getCreated()) {
+                if (to != null) {
+                    to.begun(response.getHeader().getRevision());
+                }
+                watching.begin();
             }
-            begun.complete(true);
-        }
-
-        void events(List<Event> all) {
-            if (to == null) {
-                told.complete(true);
-            } else {
-                all.forEach(each -> to.gone(
-                        each.getKv().getKey().toStringUtf8(), each.getKv().getModRevision()));
+            for (Event event : response.getEventsList()) {
+                if (to != null) {
+                    to.gone(event.getKv().getKey().toStringUtf8(), event.getKv().getModRevision());
+                }
+                watching.fire();
             }
         }
 
         void end() {
-            broken = true;
             if (to != null) {
                 to.over();
             }
-            begun.complete(false);
-            told.complete(true);
+            watching.end();
         }
+    }
 
-        @Override
-        public boolean begun(Deadline limit) throws InterruptedException {
-            Boolean yes = got(begun, limit);
-            if (yes == null) {
-                on.hasNotAnswered(made);
+    void start() {
+        StreamObserver<WatchRequest> unused = ClientCalls.asyncBidiStreamingCall(call, this);
+    }
+
+    /** Whether this stream is open and goes to the server in use. */
+    boolean serves(int current) {
+        return position == current && !over.get();
+    }
+
+    /** Watches from the current revision, because etcd delivers past events only every 100 ms. */
+    Watching watch(WatchCreateRequest.Builder request, Watching.@Nullable Departures to) {
+        Subscription subscription = new Subscription(to);
+        synchronized (this) {
+            if (!over.get()) {
+                requested.add(subscription);
+                call.sendMessage(WatchRequest.newBuilder()
+                        .setCreateRequest(request.addFilters(WatchCreateRequest.FilterType.NOPUT))
+                        .build());
+                return subscription.watching;
             }
-            return yes != null && yes;
         }
+        subscription.end();
+        return subscription.watching;
+    }
 
-        @Override
-        public boolean await(Deadline limit) throws InterruptedException {
-            return got(told, limit) != null;
+    private synchronized void remove(Subscription subscription) {
+        subscription.unwanted = true;
+        if (active.remove(subscription.id, subscription) && !over.get()) {
+            call.sendMessage(WatchRequest.newBuilder()
+                    .setCancelRequest(WatchCancelRequest.newBuilder().setWatchId(subscription.id))
+                    .build());
         }
+    }
 
-        private static @Nullable Boolean got(Future<Boolean> future, Deadline limit) throws InterruptedException {
-            try {
-                return limit.await(future);
-            } catch (ExecutionException e) {
-                throw new IllegalStateException(e);
+    @Override
+    public void onNext(WatchResponse response) {
+        Subscription subscription = subscriptionOf(response);
+        if (subscription == null) {
+            return;
+        }
+        if (response.getCanceled()) {
+            // A stream keeps its first auth token, which may be stale. Closed watches are no longer listed.
+            LOG.log(Level.DEBUG, "the server cancelled a watch: " + response.getCancelReason());
+            cancel();
+            subscription.end();
+        } else {
+            subscription.deliver(response);
+        }
+    }
+
+    private synchronized @Nullable Subscription subscriptionOf(WatchResponse response) {
+        if (!response.getCreated()) {
+            return active.get(response.getWatchId());
+        }
+        Subscription created = requested.poll();
+        if (created != null && !response.getCanceled()) {
+            created.id = response.getWatchId();
+            active.put(created.id, created);
+            if (created.unwanted) {
+                remove(created);
             }
         }
+        return created;
+    }
 
-        @Override
-        public boolean isBroken() {
-            return broken;
-        }
+    @Override
+    public void onError(Throwable failure) {
+        LOG.log(Level.DEBUG, "the watch stream ended", failure);
+        end();
+    }
 
-        @Override
-        public void close() {
-            on.remove(this);
+    @Override
+    public void onCompleted() {
+        end();
+    }
+
+    synchronized void cancel() {
+        end();
+        call.cancel("no longer needed", null);
+    }
+
+    /** Uses a new thread, because gRPC can report the end of a stream inside any call, under that caller's locks. */
+    private void end() {
+        if (!over.getAndSet(true)) {
+            Threads.start("mortise-etcd-end", () -> drain().forEach(Subscription::end));
         }
+    }
+
+    private synchronized List<Subscription> drain() {
+        List<Subscription> all = new ArrayList<>(active.values());
+        all.addAll(requested);
+        active.clear();
+        requested.clear();
+        return all;
     }
 }

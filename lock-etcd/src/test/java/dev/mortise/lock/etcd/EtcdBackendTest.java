@@ -133,7 +133,6 @@ class EtcdBackendTest {
         }
     }
 
-    /** The lease comes from the pool, and goes back to it. */
     @Test
     void uncontendedIsOneTransactionAndOneMore() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -170,9 +169,8 @@ class EtcdBackendTest {
         }
     }
 
-    /** On one stream, each lease once, and the keys by the hundred. */
     @Test
-    void renewalOfAThousandIsAThousandMessagesOnOneStream() throws Exception {
+    void renewalOfAThousandIsFourKeepAlivesAndElevenReads() throws Exception {
         try (EtcdBackend backend = direct()) {
             List<Grant> grants = Collections.synchronizedList(new ArrayList<>());
             grants.add(grant(backend, claim("many-first", Duration.ofMinutes(5))));
@@ -196,13 +194,13 @@ class EtcdBackendTest {
                 worker.join();
             }
             assertThat(grants).hasSize(1001);
-            long streams = store.server.calls("LeaseKeepAlive");
+
             long messages = store.server.messages("LeaseKeepAlive");
             long transactions = store.server.calls("Txn");
             Renewal renewal = backend.renew(List.copyOf(grants));
             assertThat(renewal.live()).hasSize(1001);
-            assertThat(store.server.calls("LeaseKeepAlive")).isEqualTo(streams);
-            assertThat(store.server.messages("LeaseKeepAlive") - messages).isEqualTo(1001);
+
+            assertThat(store.server.messages("LeaseKeepAlive") - messages).isEqualTo(4);
             assertThat(store.server.calls("Txn") - transactions).isEqualTo(11);
             assertThat(threads()).isLessThanOrEqualTo(threads);
             for (int i = 0; i < grants.size(); i++) {
@@ -235,28 +233,6 @@ class EtcdBackendTest {
             backend.release(first);
             Grant after = grant(backend, claim("aged", lease));
             assertThat(after.since()).isEqualTo(before.since());
-        }
-    }
-
-    /** Idle leases are kept alive, else a grant on one of them would not last. */
-    @Test
-    void aPooledLeaseIsLiveForItsFullLengthFromSince() throws Exception {
-        try (EtcdBackend backend = direct()) {
-            Duration lease = Duration.ofSeconds(1);
-            Claim first = claim("kept", lease);
-            Grant before = grant(backend, first);
-            backend.release(first);
-            long messages = store.server.messages("LeaseKeepAlive");
-            await().atMost(LONG).until(() -> store.server.messages("LeaseKeepAlive") > messages + 12);
-            long leases = store.server.calls("LeaseGrant");
-            Grant after = grant(backend, claim("kept", lease));
-            assertThat(store.server.calls("LeaseGrant")).isEqualTo(leases);
-            assertThat(after.since() - before.since()).isGreaterThan(TimeUnit.SECONDS.toNanos(1));
-            long until = after.since() + TimeUnit.MILLISECONDS.toNanos(900);
-            while (System.nanoTime() < until) {
-                boolean held = queued("kept") == 1;
-                assertThat(held || System.nanoTime() >= until).isTrue();
-            }
         }
     }
 
@@ -368,11 +344,11 @@ class EtcdBackendTest {
     void aReleaseEntersNobodyWhereAnythingHasEnded() throws Exception {
         try (EtcdBackend backend = direct()) {
             Grant held = grant(backend, claim("late-heir"));
-            Grant other = grant(backend, claim("late-heir-2"));
+            Grant other = grant(backend, claim("late-heir-2", LEASE.multipliedBy(2)));
             String idle = leaseOf(other);
             assertThat(backend.release(other.claim())).isTrue();
             revoke(idle);
-            Claim next = claim("late-heir");
+            Claim next = claim("late-heir", other.lease());
             AtomicReference<Attempt> passed = new AtomicReference<>();
             assertThat(backend.release(held.claim(), next, passed::set)).isTrue();
             assertThat(passed.get()).isNull();
@@ -388,7 +364,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** From one to the next of the same client: what removes the one key has seen the other, and nothing more is asked. */
+    /** The waiter needs no request after the one that queued it. */
     @Test
     void aHandOverWithinAClientIsOneTransaction() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -399,11 +375,10 @@ class EtcdBackendTest {
                         () -> backend.acquire(claim, LONG).grant().orElseThrow());
                 long transactions = store.server.calls("Txn");
                 Thread unused = EtcdStore.inAThread(wait);
-                // It enters, and looks once more when it watches.
-                await().atMost(LONG).until(() -> store.server.calls("Txn") == transactions + 2);
+                await().atMost(LONG).until(() -> queued("passed") == 2);
                 assertThat(backend.release(held.claim())).isTrue();
                 Grant next = wait.get();
-                assertThat(store.server.calls("Txn")).isEqualTo(transactions + 3);
+                assertThat(store.server.calls("Txn")).isEqualTo(transactions + 2);
                 assertThat(next.token()).isGreaterThan(held.token());
                 assertThat(backend.renew(List.of(next)).live()).hasSize(1);
                 held = next;
@@ -553,7 +528,7 @@ class EtcdBackendTest {
             Claim held = claim("near", Duration.ofHours(1));
             grant(holder, held);
             List<FutureTask<Claim>> waits = new ArrayList<>();
-            for (int i = 0; i < 3 * Wire.Line.NEAR; i++) {
+            for (int i = 0; i < 3 * QueueView.NEAR; i++) {
                 EtcdBackend client = direct(own, Duration.ofMinutes(10));
                 clients.add(client);
                 FutureTask<Claim> wait = new FutureTask<>(() -> {
@@ -576,7 +551,8 @@ class EtcdBackendTest {
                 Claim next = waits.get(i).get(60, TimeUnit.SECONDS);
                 if (i == 0) {
                     assertThat(own.server.metric("etcd_debugging_mvcc_events_total") - events)
-                            .isEqualTo(Wire.Line.NEAR);
+                            .as("a key and a marker each")
+                            .isEqualTo(2 * QueueView.NEAR);
                 }
                 assertThat(waits.stream().filter(FutureTask::isDone)).hasSize(i + 1);
                 assertThat(clients.get(i).release(next)).isTrue();
@@ -804,7 +780,7 @@ class EtcdBackendTest {
         assertThatThrownBy(() -> backend.release(claim)).isInstanceOf(LockStoreException.class);
         await().atMost(LONG)
                 .until(() -> Thread.getAllStackTraces().keySet().stream()
-                        .noneMatch(thread -> thread.getName().startsWith("mortise-etcd-pool")));
+                        .noneMatch(thread -> thread.getName().startsWith("mortise-etcd-keeper")));
         store.evict("closed");
     }
 

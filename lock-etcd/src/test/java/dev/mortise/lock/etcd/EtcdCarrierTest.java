@@ -176,7 +176,7 @@ class EtcdCarrierTest {
     @Test
     void aLeaseThatWasRevokedHasEnded() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
-        Hold other = holds.sure(near, name + "-other", LEASE);
+        Hold other = holds.sure(near, name + "-other", LEASE.multipliedBy(2));
         revoke(keyOf(hold.grant));
         Renewal renewal = near.renew(List.of(hold.grant, other.grant));
         assertThat(renewal.ended()).containsExactly(hold.grant);
@@ -200,7 +200,7 @@ class EtcdCarrierTest {
     @Test
     void aKeyThatWasDeletedUnderALivingLeaseHasEnded() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
-        server.delete(keyOf(hold.grant));
+        server.evict(name);
         Hold next = holds.sure(far, name, LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
         Renewal renewal = near.renew(List.of(hold.grant));
@@ -220,9 +220,7 @@ class EtcdCarrierTest {
         server.ctl("put", keyOf(hold.grant), "forged");
         Renewal renewal = near.renew(List.of(hold.grant));
         assertThat(renewal.live()).isEmpty();
-        // It has the owner's own name: the owner's release removes it, whoever made it.
-        boolean unused = near.release(hold.claim);
-        assertThat(keys()).isZero();
+        assertThat(near.release(hold.claim)).isFalse();
     }
 
     @Test
@@ -457,14 +455,14 @@ class EtcdCarrierTest {
             hold.until = Math.min(hold.until, System.nanoTime());
             AtomicBoolean released = new AtomicBoolean();
             Throwable thrown = thrownInTime(() -> released.set(far.release(hold.claim, next, passed::set)));
-            assertThat(passed.get()).isNull();
             if (thrown instanceof LockStoreException e && e.mayHaveTakenEffect()) {
+                assertThat(passed.get()).isNull();
                 unanswered++;
             } else if (lost.getAsBoolean()) {
-                // The revocation of the next claim's lease overtook the transaction, and a plain release followed.
+                // The resent transaction overtook the first one.
                 assertThat(thrown).isNull();
                 assertThat(released).isTrue();
-                assertThat(keys()).isZero();
+                assertThat(keys()).isEqualTo(passed.get() == null ? 0 : 1);
             }
             // Else there was no lease for the next one in time, as on a busy machine: a plain release, too.
             releaseSoon(far, hold.claim);
@@ -488,7 +486,9 @@ class EtcdCarrierTest {
             Claim next = Holds.claim(name, LEASE);
             AtomicReference<Attempt> passed = new AtomicReference<>();
             second.until = Math.min(second.until, System.nanoTime());
-            unanswered(() -> slow.release(second.claim, next, passed::set));
+            assertThat(slow.release(second.claim, next, passed::set))
+                    .as("resent over a new connection")
+                    .isTrue();
             late.breakToClients();
             releaseSoon(slow, second.claim);
             releaseSoon(slow, next);
@@ -497,7 +497,6 @@ class EtcdCarrierTest {
             await().during(Duration.ofMillis(500))
                     .atMost(Duration.ofSeconds(10))
                     .until(() -> keys() == 0);
-            assertThat(passed.get()).isNull();
             Hold third = holds.sure(near, name, LEASE);
             assertThat(holds.release(near, third)).isTrue();
         }
@@ -633,7 +632,9 @@ class EtcdCarrierTest {
             assertThat(holds.release(slow, first)).isTrue();
             late.keepBack();
             Claim claim = Holds.claim(name, LEASE);
-            unanswered(() -> slow.acquire(claim, Duration.ZERO));
+            assertThat(slow.acquire(claim, Duration.ZERO).grant())
+                    .as("resent over a new connection")
+                    .isPresent();
             // The release goes over another connection, and overtakes it.
             late.breakToClients();
             await().atMost(Duration.ofSeconds(20)).ignoreExceptions().until(() -> {

@@ -12,10 +12,12 @@ import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -149,6 +151,11 @@ public final class EtcdCluster implements AutoCloseable {
     /** Waits until all members that run answer, with a majority behind them. */
     public void awaitHealth() {
         members.stream().filter(EtcdServer::isAlive).forEach(EtcdServer::awaitHealth);
+    }
+
+    /** Delays the responses between members, which include their Raft streams. */
+    void delayPeers(Duration by) {
+        Stream.of(network).flatMap(Stream::of).filter(Objects::nonNull).forEach(proxy -> proxy.delayReplies(by));
     }
 
     /** Nothing more comes from it to the other members, or from them to it; clients still reach it. */

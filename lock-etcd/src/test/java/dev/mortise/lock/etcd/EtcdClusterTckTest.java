@@ -13,6 +13,6 @@ class EtcdClusterTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.5", "8.6");
+        return Set.of();
     }
 }

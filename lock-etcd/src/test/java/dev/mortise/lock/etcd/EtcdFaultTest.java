@@ -94,7 +94,7 @@ class EtcdFaultTest {
             if (load != null) {
                 load.close();
             }
-            holds.judge(leasesMayEndEarly);
+            holds.judge(false);
             if (load != null && leasesMayEndEarly) {
                 System.out.println("leases that an old leader ended early: " + load.early());
             }

@@ -132,12 +132,6 @@ class EtcdFaults implements Faults {
         return all;
     }
 
-    /** A leader that stood still revokes leases of the next one only if it goes on at the right moment. */
-    @Override
-    public Set<StoreEvent> seldom() {
-        return Set.of(StoreEvent.FAILOVER);
-    }
-
     @Override
     public AutoCloseable begin(Fault fault) throws Exception {
         return switch (fault) {

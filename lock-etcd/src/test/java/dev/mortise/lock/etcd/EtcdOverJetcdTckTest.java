@@ -20,7 +20,7 @@ class EtcdOverJetcdTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.5", "8.6");
+        return Set.of();
     }
 
     private static LockBackend connect(EtcdStore store, BackendContext context, Consumer<Runnable> onClose) {

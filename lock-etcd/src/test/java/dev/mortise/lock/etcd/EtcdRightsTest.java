@@ -183,16 +183,18 @@ class EtcdRightsTest {
         String role = "role-" + number;
         try (LockBackend backend = open("user", "former", "password", "secret")) {
             Grant held = acquire(backend, "former");
+            Grant released = acquire(backend, "former-2");
             root("user", "revoke-role", "former", role);
             LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> backend.renew(List.of(held)));
             assertThat(e).hasMessageContaining("permission denied").hasMessageContaining("docs/stores/etcd.md");
-            assertThatThrownBy(() -> backend.release(held.claim()))
+            assertThatThrownBy(() -> backend.release(released.claim()))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("permission denied");
             assertThatThrownBy(() -> backend.holder("former"))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("permission denied");
             root("user", "grant-role", "former", role);
+            await().until(() -> backend.holder("former-2").isEmpty());
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);
             assertThat(backend.release(held.claim())).isTrue();
         }

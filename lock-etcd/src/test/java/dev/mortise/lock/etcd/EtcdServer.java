@@ -7,6 +7,7 @@ import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Base64;
@@ -95,7 +96,7 @@ public final class EtcdServer implements AutoCloseable {
             peerPort = Ports.free();
         }
         String client = (secure ? "https" : "http") + "://127.0.0.1:" + port;
-        List<String> command = new ArrayList<>(List.of("etcd", "--name", name));
+        List<String> command = new ArrayList<>(List.of(program("etcd"), "--name", name));
         Collections.addAll(command, "--data-dir", folder.resolve("data").toString());
         Collections.addAll(command, "--listen-client-urls", client, "--advertise-client-urls", client);
         Collections.addAll(command, "--listen-metrics-urls", "http://127.0.0.1:" + metricsPort);
@@ -111,6 +112,21 @@ public final class EtcdServer implements AutoCloseable {
         builder.environment().keySet().removeIf(key -> key.startsWith("ETCD"));
         builder.environment().putAll(environment);
         return builder;
+    }
+
+    /** The program in the directory that {@code MORTISE_TEST_ETCD} names, or else on the path. */
+    private static String program(String name) {
+        String setting = System.getenv().getOrDefault("MORTISE_TEST_ETCD", "");
+        if (setting.isEmpty()) {
+            return name;
+        }
+        Path given = Path.of(setting);
+        Path program = Files.isDirectory(given) ? given.resolve(name) : given.resolveSibling(name);
+        if (!Files.isExecutable(program)) {
+            throw new AssertionError(
+                    "no program " + program + "; set MORTISE_TEST_ETCD to the directory of etcd and etcdctl");
+        }
+        return program.toString();
     }
 
     /** Waits until it and a majority agree on a leader. */
@@ -220,10 +236,19 @@ public final class EtcdServer implements AutoCloseable {
         post("/v3/kv/deleterange", "{\"key\":\"" + base64(key) + "\"}");
     }
 
-    /** Removes all keys that begin so. */
+    /** Removes all keys with this prefix. */
     public void deleteAll(String start) {
-        String after = start.substring(0, start.length() - 1) + (char) (start.charAt(start.length() - 1) + 1);
-        post("/v3/kv/deleterange", "{\"key\":\"" + base64(start) + "\",\"range_end\":\"" + base64(after) + "\"}");
+        delete(start, start.substring(0, start.length() - 1) + (char) (start.charAt(start.length() - 1) + 1));
+    }
+
+    /** Removes the claim keys and markers of a lock. */
+    void evict(String name) {
+        StoredLayout keys = StoredLayout.of(StoredLayout.PREFIX, name);
+        delete(keys.start(), keys.end());
+    }
+
+    private void delete(String start, String end) {
+        post("/v3/kv/deleterange", "{\"key\":\"" + base64(start) + "\",\"range_end\":\"" + base64(end) + "\"}");
     }
 
     /** How many keys begin so. */
@@ -239,6 +264,19 @@ public final class EtcdServer implements AutoCloseable {
     /** How many leases there are, used or not. */
     public int leases() {
         return post("/v3/lease/leases", "{}").split("\"ID\"", -1).length - 1;
+    }
+
+    /** Revokes every lease with {@code etcdctl}. */
+    void revokeLeases() {
+        for (String id : ctl("lease", "list").lines().skip(1).toList()) {
+            try {
+                ctl("lease", "revoke", id);
+            } catch (AssertionError e) {
+                if (!e.getMessage().contains("lease not found")) {
+                    throw e;
+                }
+            }
+        }
     }
 
     static String base64(String text) {
@@ -269,7 +307,7 @@ public final class EtcdServer implements AutoCloseable {
      * @throws AssertionError if it fails
      */
     public String ctl(String... words) {
-        List<String> command = new ArrayList<>(List.of("etcdctl"));
+        List<String> command = new ArrayList<>(List.of(program("etcdctl")));
         Collections.addAll(command, "--endpoints", (secure ? "https" : "http") + "://127.0.0.1:" + port);
         Collections.addAll(command, words);
         try {

@@ -154,7 +154,7 @@ final class EtcdStore implements Store {
     /** The holder's key is the oldest: the others that there may be wait for it. */
     @Override
     public void evict(String name) {
-        server.deleteAll(StoredLayout.of(StoredLayout.PREFIX, name).start());
+        server.evict(name);
     }
 
     @Override

@@ -21,40 +21,22 @@ class LineWatchesTest {
     private final LineWatches lines = new LineWatches((keys, to) -> {
         Watch watch = new Watch(to);
         watches.add(watch);
-        return watch;
+        watch.watching.begin();
+        return watch.watching;
     });
 
     /** One that the test tells what to tell. */
-    private static final class Watch implements Wire.Watching {
-        final Wire.Departures to;
+    private static final class Watch {
+        final Watching.Departures to;
         boolean closed;
+        final Watching watching = new Watching(any -> closed = true);
 
-        Watch(Wire.Departures to) {
+        Watch(Watching.Departures to) {
             this.to = to;
         }
 
         void gone(String owner, long revision) {
             to.gone(KEYS.of(owner), revision);
-        }
-
-        @Override
-        public boolean begun(Deadline limit) {
-            return true;
-        }
-
-        @Override
-        public boolean await(Deadline limit) {
-            throw new AssertionError("it tells of each");
-        }
-
-        @Override
-        public boolean isBroken() {
-            return false;
-        }
-
-        @Override
-        public void close() {
-            closed = true;
         }
     }
 
@@ -63,15 +45,12 @@ class LineWatchesTest {
     }
 
     /** The line as the entering saw it, the next one first. */
-    private static Wire.Line line(long revision, String... before) {
-        return new Wire.Line(
-                new Wire.Entry(OWN, "1:30", revision, 1),
-                true,
+    private static QueueView line(long revision, String... before) {
+        return new QueueView(
                 Stream.of(before)
-                        .map(owner -> new Wire.Entry(KEYS.of(owner), "1:30", 1, 2))
+                        .map(owner -> new Entry(KEYS.of(owner), "1:30", 1, 2))
                         .toList(),
-                revision,
-                1);
+                revision);
     }
 
     private static boolean isTurn(Place place) throws InterruptedException {

@@ -17,12 +17,10 @@ import org.junit.jupiter.api.Test;
  */
 @Slow("tests the kit, not the store")
 class SeededBugTest {
-    /**
-     * A lease goes back to the pool although an acquire that puts a key on it may still be on its way. When that arrives, the
-     * key is on a lease that is kept alive, for nobody.
-     */
+
+    /** A late acquire then leaves a key on a lease that other claims keep alive. */
     @Test
-    void aLeaseInDoubtIsUsedAgain() throws Exception {
+    void acquireIgnoresItsTombstone() throws Exception {
         Seeds.assertFound(
                 () -> LockTck.broken(new Mistaken(), "6.2", "6.4", "7.10").keySet());
     }
@@ -39,15 +37,14 @@ class SeededBugTest {
         @Override
         public LockBackend connect(Duration callTimeout) {
             BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
-            Wire wire =
-                    new GrpcWire(new Connections("etcd://mistaken", right.addresses(), null, null, null, callTimeout));
-            LeasePool pool = new LeasePool(wire, context::nanoTime) {
-                @Override
-                boolean takesBack(Lease lease, boolean sure) {
-                    return super.takesBack(lease, true);
-                }
-            };
-            return new EtcdBackend(wire, StoredLayout.PREFIX, context, pool).opened();
+            Intercepted client = new Intercepted(right.addresses(), context);
+            client.onTxn = request -> client.real.txn(request.toBuilder()
+                    .clearCompare()
+                    .addAllCompare(request.getCompareList().stream()
+                            .filter(compare -> !compare.getKey().toStringUtf8().startsWith("mortise///"))
+                            .toList())
+                    .build());
+            return client.backend;
         }
 
         @Override

@@ -12,7 +12,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
 /** The connections to etcd, without a server. */
-class GrpcWireTest {
+class GrpcTransportTest {
     /**
      * Where nobody answers, gRPC tells that a stream has ended before the call that opens it returns, and of others in the
      * middle of it: two threads that each opened a stream waited for one another for ever.
@@ -21,8 +21,8 @@ class GrpcWireTest {
     void streamsThatEndAtOnceHoldNobodyUp() throws Exception {
         List<Connections.Address> nobody = List.of(
                 new Connections.Address("127.0.0.1", Ports.free()), new Connections.Address("127.0.0.1", Ports.free()));
-        GrpcWire wire =
-                new GrpcWire(new Connections("etcd://nobody", nobody, null, null, null, Duration.ofMillis(250)));
+        Connections connections = new Connections("etcd://nobody", nobody, null, Duration.ofMillis(250));
+        Transport wire = new GrpcTransport(connections, new Login(connections, null, ""), 1);
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> all = new ArrayList<>();
         AtomicBoolean over = new AtomicBoolean();
@@ -31,7 +31,7 @@ class GrpcWireTest {
             all.add(threads.submit(() -> {
                 while (!over.get()) {
                     if (beats) {
-                        Wire.Beat unused = wire.beat(1);
+                        wire.keepAlive(1).cancel(false);
                     } else {
                         wire.watch("k").close();
                     }

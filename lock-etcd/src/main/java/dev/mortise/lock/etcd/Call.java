@@ -1,0 +1,119 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One idempotent request, resent over another connection when it fails or gets no response. Earlier attempts stay
+ * open, so a slow response still counts. One thread creates a call and must then await it.
+ */
+final class Call<R> {
+    private static final long LONGEST_PAUSE = TimeUnit.MILLISECONDS.toNanos(200);
+
+    private record Sent<R>(CompletableFuture<R> response, int connection) {}
+
+    private final Transport transport;
+    private final long resendAfter;
+    private final Supplier<CompletableFuture<R>> request;
+    private final List<Sent<R>> pending = new ArrayList<>(1);
+    private final Semaphore responses = new Semaphore(0);
+    private Deadline nextSend = Deadline.after(0);
+    private long pause = TimeUnit.MILLISECONDS.toNanos(5);
+    private int failures;
+    private @Nullable StoreFailure lastFailure;
+    private boolean unanswered;
+
+    /** Sends the first attempt. */
+    Call(Transport transport, long resendAfter, Supplier<CompletableFuture<R>> request) {
+        this.transport = transport;
+        this.resendAfter = resendAfter;
+        this.request = request;
+        send();
+    }
+
+    /** After {@link #await}: whether an attempt had no definite response, and so may take effect at any time. */
+    boolean leftUnanswered() {
+        return unanswered;
+    }
+
+    R await(Deadline limit) throws StoreFailure, InterruptedException {
+        return await(limit, Integer.MAX_VALUE);
+    }
+
+    R await(Deadline limit, int mostFailures) throws StoreFailure, InterruptedException {
+        try {
+            while (true) {
+                if (transport.isClosed()) {
+                    throw StoreFailure.closed().orEffect(unanswered || !pending.isEmpty());
+                }
+                Sent<R> done = pollDone();
+                if (done != null) {
+                    try {
+                        return done.response().join();
+                    } catch (CompletionException e) {
+                        retryOrThrow(done, Failures.unwrap(e), mostFailures);
+                    }
+                } else if (limit.isOver()) {
+                    throw Failures.late(transport.server(), unanswered || !pending.isEmpty(), lastFailure);
+                } else if (nextSend.isOver()) {
+                    pending.forEach(silent -> transport.failOver(silent.connection(), true));
+                    send();
+                } else {
+                    boolean unused = limit.part(nextSend.left()).await(responses::tryAcquire, transport::isClosed);
+                }
+            }
+        } finally {
+            unanswered |= !pending.isEmpty();
+            pending.forEach(each -> each.response().cancel(false));
+        }
+    }
+
+    private void send() {
+        if (transport.isClosed()) {
+            return;
+        }
+        int connection = transport.connection();
+        CompletableFuture<R> response = request.get();
+        pending.add(new Sent<>(response, connection));
+        Future<?> unused = response.whenComplete((value, failure) -> responses.release());
+        nextSend = Deadline.after(resendAfter);
+    }
+
+    private @Nullable Sent<R> pollDone() {
+        for (int i = 0; i < pending.size(); i++) {
+            if (pending.get(i).response().isDone()) {
+                return pending.remove(i);
+            }
+        }
+        return null;
+    }
+
+    private void retryOrThrow(Sent<R> attempt, StoreFailure failure, int mostFailures) throws StoreFailure {
+        failures++;
+        lastFailure = failure;
+        unanswered |= failure.isConnectionFailure() && failure.mayHaveTakenEffect();
+        if (failure instanceof Failures.LeaseGone) {
+            throw failure;
+        }
+        if (failure.isConnectionFailure()) {
+            transport.failOver(attempt.connection(), false);
+        }
+        boolean retry = failure instanceof Failures.StaleToken
+                || failure.isUnavailable()
+                || (failure.isConnectionFailure() && failures < transport.servers());
+        if (!retry || failures >= mostFailures) {
+            throw failure.orEffect(unanswered || !pending.isEmpty());
+        }
+        nextSend = Deadline.after(pause);
+        pause = Math.min(LONGEST_PAUSE, pause * 2);
+    }
+}

@@ -1,0 +1,219 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.etcd.Connections.Server;
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import io.etcd.jetcd.api.KVGrpc;
+import io.etcd.jetcd.api.KeyValue;
+import io.etcd.jetcd.api.LeaseGrantRequest;
+import io.etcd.jetcd.api.LeaseGrpc;
+import io.etcd.jetcd.api.LeaseKeepAliveRequest;
+import io.etcd.jetcd.api.LeaseTimeToLiveRequest;
+import io.etcd.jetcd.api.ResponseOp;
+import io.etcd.jetcd.api.TxnRequest;
+import io.etcd.jetcd.api.TxnResponse;
+import io.etcd.jetcd.api.WatchCreateRequest;
+import io.etcd.jetcd.api.WatchGrpc;
+import io.grpc.CallOptions;
+import io.grpc.MethodDescriptor;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Sends jetcd's generated messages over our own {@link Connections}. */
+final class GrpcTransport implements Transport {
+
+    /** Guarded by this. */
+    private @Nullable WatchStream watches;
+
+    private final Connections connections;
+    private final Login login;
+    private final long resendAfter;
+
+    GrpcTransport(Connections connections, Login login, long resendAfter) {
+        this.connections = connections;
+        this.login = login;
+        this.resendAfter = resendAfter;
+    }
+
+    @Override
+    public String shown() {
+        return connections.shown();
+    }
+
+    @Override
+    public String server() {
+        return current().shown();
+    }
+
+    private Server current() {
+        return connections.server(connections.position());
+    }
+
+    @Override
+    public int servers() {
+        return connections.servers().size();
+    }
+
+    @Override
+    public int connection() {
+        return connections.position();
+    }
+
+    @Override
+    public void failOver(int connection, boolean silent) {
+        connections.leaveServer(connection, silent);
+    }
+
+    @Override
+    public boolean supportsRanges() {
+        return true;
+    }
+
+    @Override
+    public CompletableFuture<Result> txn(TxnRequest request) {
+        return send(KVGrpc.getTxnMethod(), request, GrpcTransport::result);
+    }
+
+    private static Result result(TxnResponse response) {
+        List<List<Entry>> reads = new ArrayList<>();
+        for (ResponseOp each : response.getResponsesList()) {
+            if (each.hasResponseRange()) {
+                List<Entry> entries = new ArrayList<>();
+                for (KeyValue kv : each.getResponseRange().getKvsList()) {
+                    entries.add(new Entry(
+                            kv.getKey().toStringUtf8(),
+                            kv.getValue().toStringUtf8(),
+                            kv.getCreateRevision(),
+                            kv.getLease()));
+                }
+                reads.add(entries);
+            }
+        }
+        return new Result(
+                response.getSucceeded(),
+                reads,
+                response.getHeader().getRevision(),
+                response.getHeader().getRaftTerm());
+    }
+
+    @Override
+    public CompletableFuture<Ttl> grant(long seconds) {
+        return send(
+                LeaseGrpc.getLeaseGrantMethod(),
+                LeaseGrantRequest.newBuilder().setTTL(seconds).build(),
+                response -> new Ttl(
+                        response.getID(),
+                        response.getTTL(),
+                        response.getHeader().getRaftTerm()));
+    }
+
+    /**
+     * Uses a stream of its own: a server handles the messages of one stream serially, with the stream's first token.
+     */
+    @Override
+    public CompletableFuture<Ttl> keepAlive(long lease) {
+        return send(
+                LeaseGrpc.getLeaseKeepAliveMethod(),
+                LeaseKeepAliveRequest.newBuilder().setID(lease).build(),
+                response ->
+                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+    }
+
+    @Override
+    public CompletableFuture<Ttl> timeToLive(long lease) {
+        return send(
+                LeaseGrpc.getLeaseTimeToLiveMethod(),
+                LeaseTimeToLiveRequest.newBuilder().setID(lease).build(),
+                response ->
+                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+    }
+
+    /** Reports a stale token only after the login, so that the caller's retry carries the new one. */
+    private <Q, R, T> CompletableFuture<T> send(MethodDescriptor<Q, R> method, Q request, Function<R, T> convert) {
+        Server server = current();
+        Login.Token token = login.token();
+        CompletableFuture<R> response = connections.send(server, method, request, token.value());
+        CompletableFuture<T> result = response.thenApply(convert).exceptionallyCompose(thrown -> {
+            StoreFailure failure = Failures.unwrap(thrown);
+            if (!login.cures(failure, token)) {
+                return CompletableFuture.failedFuture(failure);
+            }
+            StoreFailure stale = new Failures.StaleToken(String.valueOf(failure.getMessage()), failure);
+            return login.replace(token, server).thenCompose(done -> CompletableFuture.failedFuture(stale));
+        });
+        Future<?> unused = result.whenComplete((value, failure) -> response.cancel(false));
+        return result;
+    }
+
+    @Override
+    public Watching watch(String key) {
+        return subscribe(WatchCreateRequest.newBuilder().setKey(Ops.bytes(key)), null);
+    }
+
+    @Override
+    public Watching watch(StoredLayout keys, Watching.Departures to) {
+        return subscribe(
+                WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), to);
+    }
+
+    private Watching subscribe(WatchCreateRequest.Builder request, Watching.@Nullable Departures to) {
+        WatchStream stream = stream();
+        if (stream != null) {
+            return stream.watch(request, to);
+        }
+        Watching ended = new Watching(closed -> {});
+        ended.end();
+        return ended;
+    }
+
+    /** Returns null once closed. */
+    private synchronized @Nullable WatchStream stream() {
+        int position = connections.position();
+        if (!isClosed() && (watches == null || !watches.serves(position))) {
+            cancelWatches();
+            watches = new WatchStream(
+                    connections.open(
+                            connections.server(position),
+                            WatchGrpc.getWatchMethod(),
+                            CallOptions.DEFAULT,
+                            login.token().value()),
+                    position);
+            watches.start();
+        }
+        return watches;
+    }
+
+    private synchronized void cancelWatches() {
+        if (watches != null) {
+            watches.cancel();
+            watches = null;
+        }
+    }
+
+    @Override
+    public Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException {
+        Login.Token none = login.token();
+        // One failure per server, so that an outage is reported at once.
+        new Call<>(this, resendAfter, () -> login.replace(none, current())).await(limit, servers());
+        return Probe.run(connections, login.token().value(), resendAfter, limit);
+    }
+
+    @Override
+    public boolean isClosed() {
+        return connections.isClosed();
+    }
+
+    @Override
+    public void close() {
+        if (!isClosed()) {
+            connections.close(this::cancelWatches);
+        }
+    }
+}

@@ -1,0 +1,207 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import io.etcd.jetcd.ByteSequence;
+import io.etcd.jetcd.Client;
+import io.etcd.jetcd.Watch;
+import io.etcd.jetcd.api.TxnRequest;
+import io.etcd.jetcd.common.exception.EtcdException;
+import io.etcd.jetcd.options.LeaseOption;
+import io.etcd.jetcd.options.WatchOption;
+import io.grpc.StatusException;
+import io.grpc.StatusRuntimeException;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Sends requests through the application's jetcd client, which chooses the server and logs in. */
+final class JetcdTransport implements Transport {
+    static final String SHOWN = "etcd by the application's jetcd client";
+
+    private final AtomicInteger connection = new AtomicInteger();
+    private final Map<Watching, Watch.Watcher> watchers = new ConcurrentHashMap<>();
+    private volatile boolean closed;
+    private final Client client;
+    private final String prefix;
+
+    JetcdTransport(Client client, String prefix) {
+        this.client = client;
+        this.prefix = prefix;
+    }
+
+    @Override
+    public String shown() {
+        return SHOWN;
+    }
+
+    @Override
+    public String server() {
+        return SHOWN;
+    }
+
+    @Override
+    public int servers() {
+        return 1;
+    }
+
+    @Override
+    public int connection() {
+        return connection.get();
+    }
+
+    @Override
+    public void failOver(int seen, boolean silent) {
+        if (silent && connection.compareAndSet(seen, seen + 1)) {
+            JetcdChannel.reconnect(client);
+        }
+    }
+
+    @Override
+    public boolean supportsRanges() {
+        return false;
+    }
+
+    @Override
+    public CompletableFuture<Result> txn(TxnRequest request) {
+        return send(() -> JetcdOps.commit(client.getKVClient(), request));
+    }
+
+    @Override
+    public CompletableFuture<Ttl> grant(long seconds) {
+        return send(() -> client.getLeaseClient().grant(seconds))
+                .thenApply(response -> new Ttl(
+                        response.getID(),
+                        response.getTTL(),
+                        response.getHeader().getRaftTerm()));
+    }
+
+    @Override
+    public CompletableFuture<Ttl> keepAlive(long lease) {
+        return send(() -> client.getLeaseClient().keepAliveOnce(lease))
+                .thenApply(response ->
+                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()))
+                .exceptionallyCompose(thrown -> {
+                    StoreFailure failure = Failures.unwrap(thrown);
+                    if (failure instanceof Failures.LeaseGone) {
+                        return CompletableFuture.completedFuture(new Ttl(lease, 0, 0));
+                    }
+                    if (failure instanceof Failures.StaleToken) {
+                        // jetcd replaces its token after a failed read, but not after a failed keep-alive.
+                        return txn(TxnRequest.newBuilder()
+                                        .addSuccess(Ops.get(prefix + "//"))
+                                        .build())
+                                .thenCompose(read -> CompletableFuture.failedFuture(failure));
+                    }
+                    return CompletableFuture.failedFuture(failure);
+                });
+    }
+
+    @Override
+    public CompletableFuture<Ttl> timeToLive(long lease) {
+        return send(() -> client.getLeaseClient().timeToLive(lease, LeaseOption.DEFAULT))
+                .thenApply(response ->
+                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+    }
+
+    private static <T> CompletableFuture<T> send(Supplier<CompletableFuture<T>> request) {
+        try {
+            return request.get().exceptionallyCompose(failure -> CompletableFuture.failedFuture(classify(failure)));
+        } catch (EtcdException | IllegalStateException | RejectedExecutionException e) {
+            return CompletableFuture.failedFuture(classify(e)); // The application closed its client.
+        }
+    }
+
+    /** Waits for a response to a request that is not retried. */
+    static <T> T answer(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
+        try {
+            T response = limit.await(future);
+            if (response == null) {
+                future.cancel(true);
+                throw Failures.late(SHOWN, true, null);
+            }
+            return response;
+        } catch (ExecutionException e) {
+            throw classify(e);
+        }
+    }
+
+    /** jetcd wraps etcd's status, also in a status of its own after a failed login. */
+    private static StoreFailure classify(Throwable failure) {
+        Throwable innermost = failure;
+        for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+            if (String.valueOf(cause.getMessage()).contains("requested lease not found")) {
+                return new Failures.LeaseGone(failure);
+            }
+            if (cause instanceof StatusRuntimeException || cause instanceof StatusException) {
+                innermost = cause;
+            }
+        }
+        return Failures.of(innermost, SHOWN, true, Failures.Kind.OWN);
+    }
+
+    @Override
+    public Watching watch(String key) {
+        Watching watching = new Watching(this::cancel);
+        Watch.Listener listener = Watch.listener(
+                response -> {
+                    if (response.getEvents().isEmpty()) {
+                        watching.begin();
+                    } else {
+                        watching.fire();
+                    }
+                },
+                failure -> watching.end(),
+                watching::end);
+        WatchOption option = WatchOption.builder()
+                .withCreateNotify(true)
+                .withNoPut(true)
+                .withRequireLeader(true)
+                .build();
+        try {
+            watchers.put(watching, client.getWatchClient().watch(ByteSequence.from(Ops.bytes(key)), option, listener));
+        } catch (EtcdException | IllegalStateException e) {
+            watching.end();
+        }
+        return watching;
+    }
+
+    /** jetcd resumes a broken watch by itself, and hides what it missed. */
+    @Override
+    public @Nullable Watching watch(StoredLayout keys, Watching.Departures to) {
+        return null;
+    }
+
+    private void cancel(Watching watching) {
+        Watch.Watcher watcher = watchers.remove(watching);
+        if (watcher != null) {
+            watcher.close();
+        }
+    }
+
+    /** jetcd does not reveal its endpoints. */
+    @Override
+    public Set<String> probe(Deadline limit) {
+        return Set.of();
+    }
+
+    @Override
+    public boolean isClosed() {
+        return closed;
+    }
+
+    /** Leaves the application's client open. */
+    @Override
+    public void close() {
+        closed = true;
+        watchers.keySet().forEach(Watching::end);
+    }
+}

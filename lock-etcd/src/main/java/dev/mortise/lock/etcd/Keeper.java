@@ -1,0 +1,122 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Threads;
+import io.etcd.jetcd.api.RequestOp;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The backend's background thread. It removes this client's ended claims, whose shared lease would keep them alive,
+ * and looks for the markers of crashed clients.
+ */
+final class Keeper {
+    private static final Logger LOG = System.getLogger(Keeper.class.getName());
+
+    private static final long TICK_MILLIS = 200;
+    private static final long SWEEP_INTERVAL = TimeUnit.SECONDS.toNanos(30);
+
+    private final ScheduledExecutorService thread =
+            Executors.newSingleThreadScheduledExecutor(Threads.factory("mortise-etcd-keeper"));
+    private long nextSweep;
+
+    /** The first key of the next page of the sweep. */
+    private String cursor;
+
+    private final Settings settings;
+    private final Wire wire;
+    private final Claims claims;
+    private final Quarantine quarantine;
+
+    Keeper(Settings settings, Wire wire, Claims claims, Quarantine quarantine) {
+        this.settings = settings;
+        this.wire = wire;
+        this.claims = claims;
+        this.quarantine = quarantine;
+        nextSweep = settings.now() + SWEEP_INTERVAL;
+        cursor = settings.firstKey();
+    }
+
+    void start() {
+        Future<?> unused = thread.scheduleWithFixedDelay(this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    private void tick() {
+        try {
+            for (ClaimState state : claims.all()) {
+                if (state.isLeftToKeeper(settings.now())) {
+                    remove(state);
+                }
+            }
+            if (Nanos.reached(settings.now(), nextSweep)) {
+                sweep();
+            }
+        } catch (StoreFailure | RuntimeException e) {
+            LOG.log(
+                    e instanceof StoreFailure ? Level.DEBUG : Level.WARNING,
+                    wire.shown() + ": cleanup failed; retrying",
+                    e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** An error for one name, such as a missing permission, must not block the others. */
+    private void remove(ClaimState state) throws StoreFailure, InterruptedException {
+        try {
+            claims.remove(state, Deadline.after(settings.budget()));
+        } catch (StoreFailure e) {
+            if (e.isTransient()) {
+                throw e;
+            }
+            LOG.log(Level.DEBUG, wire.shown() + ": cannot remove a claim of " + state.keys() + "; retrying", e);
+            TimeUnit.MILLISECONDS.sleep(TICK_MILLIS);
+        }
+    }
+
+    /** Reads one page of keys per interval, or per tick while it finds orphans. */
+    private void sweep() throws StoreFailure, InterruptedException {
+        nextSweep = settings.now() + SWEEP_INTERVAL;
+        Deadline limit = Deadline.after(settings.budget());
+        List<Entry> page = wire.read(Ops.range(cursor, settings.endKey()).setLimit(Wire.BATCH), limit);
+        cursor = page.size() < Wire.BATCH
+                ? settings.firstKey()
+                : page.get(page.size() - 1).key();
+        if (quarantine.sweep(page, limit)) {
+            nextSweep = settings.now();
+        }
+    }
+
+    /** Removes waiters and ended claims, which would otherwise block their locks for two leases. */
+    void close() {
+        thread.shutdownNow();
+        List<Call<Result>> calls = new ArrayList<>();
+        for (ClaimState state : claims.close()) {
+            List<RequestOp> operations = new ArrayList<>(Claims.deletes(state.keys(), state.claim()));
+            if (state.isInDoubt()) {
+                operations.add(state.cancelCreates());
+            }
+            calls.add(wire.txn(operations));
+        }
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            for (Call<Result> call : calls) {
+                try {
+                    call.await(limit, wire.transport().servers());
+                } catch (StoreFailure e) {
+                    LOG.log(Level.DEBUG, wire.shown() + ": a claim is left to expire", e);
+                }
+            }
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+}

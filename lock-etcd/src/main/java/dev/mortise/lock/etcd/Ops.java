@@ -1,0 +1,91 @@
+package dev.mortise.lock.etcd;
+
+import com.google.protobuf.ByteString;
+import io.etcd.jetcd.api.Compare;
+import io.etcd.jetcd.api.DeleteRangeRequest;
+import io.etcd.jetcd.api.PutRequest;
+import io.etcd.jetcd.api.RangeRequest;
+import io.etcd.jetcd.api.RequestOp;
+
+/** Builds the parts of a transaction. */
+final class Ops {
+    private Ops() {}
+
+    static ByteString bytes(String text) {
+        return ByteString.copyFromUtf8(text);
+    }
+
+    static RangeRequest.Builder key(String key) {
+        return RangeRequest.newBuilder().setKey(bytes(key));
+    }
+
+    static RangeRequest.Builder range(String start, String end) {
+        return key(start).setRangeEnd(bytes(end));
+    }
+
+    /** The claim keys and markers of a name, oldest first. A limit of zero reads all. */
+    static RangeRequest.Builder oldest(StoredLayout keys, int limit) {
+        return range(keys.start(), keys.end())
+                .setSortTarget(RangeRequest.SortTarget.CREATE)
+                .setSortOrder(RangeRequest.SortOrder.ASCEND)
+                .setLimit(limit);
+    }
+
+    static RangeRequest.Builder newest(StoredLayout keys, int limit) {
+        return oldest(keys, limit).setSortOrder(RangeRequest.SortOrder.DESCEND);
+    }
+
+    static RequestOp get(String key) {
+        return get(key(key));
+    }
+
+    static RequestOp get(RangeRequest.Builder range) {
+        return RequestOp.newBuilder().setRequestRange(range).build();
+    }
+
+    static RequestOp put(String key, String value, long lease) {
+        return RequestOp.newBuilder()
+                .setRequestPut(PutRequest.newBuilder()
+                        .setKey(bytes(key))
+                        .setValue(bytes(value))
+                        .setLease(lease))
+                .build();
+    }
+
+    static RequestOp delete(String key) {
+        return RequestOp.newBuilder()
+                .setRequestDeleteRange(DeleteRangeRequest.newBuilder().setKey(bytes(key)))
+                .build();
+    }
+
+    static Compare.Builder absent(String key) {
+        return createdAt(key, 0);
+    }
+
+    static Compare.Builder createdAt(String key, long revision) {
+        return Compare.newBuilder()
+                .setKey(bytes(key))
+                .setTarget(Compare.CompareTarget.CREATE)
+                .setResult(Compare.CompareResult.EQUAL)
+                .setCreateRevision(revision);
+    }
+
+    /** Also true of an absent key. */
+    static Compare.Builder createdBefore(String key, long revision) {
+        return createdAt(key, revision).setResult(Compare.CompareResult.LESS);
+    }
+
+    /** Compares every key of the queue. Revision zero tests for an empty queue. */
+    static Compare.Builder allCreatedAt(StoredLayout keys, long revision) {
+        return createdAt(keys.start(), revision).setRangeEnd(bytes(keys.end()));
+    }
+
+    /** Whether the key exists and was not written since its creation. */
+    static Compare.Builder unchanged(Entry entry) {
+        return Compare.newBuilder()
+                .setKey(bytes(entry.key()))
+                .setTarget(Compare.CompareTarget.MOD)
+                .setResult(Compare.CompareResult.EQUAL)
+                .setModRevision(entry.created());
+    }
+}

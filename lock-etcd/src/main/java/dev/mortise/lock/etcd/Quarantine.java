@@ -1,0 +1,105 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * Lets orphaned markers expire. A marker is orphaned when its claim key vanishes without a release, and the holder may
+ * then work for up to one more lease. The marker is moved to a new etcd lease of that length, which nobody renews.
+ * Even a paused leader revokes it only after that time. Thread-safe.
+ */
+final class Quarantine {
+    private final Wire wire;
+    private final Claims claims;
+
+    Quarantine(Wire wire, Claims claims) {
+        this.wire = wire;
+        this.claims = claims;
+    }
+
+    /** If this part of a queue shows an orphan, handles all orphans of the queue, so that they expire together. */
+    void check(StoredLayout keys, List<Entry> part, Deadline limit) throws StoreFailure, InterruptedException {
+        if (part.isEmpty() || orphans(part).isEmpty()) {
+            return;
+        }
+        List<Entry> queue = wire.read(Ops.oldest(keys, 0), limit);
+        long firstLive = queue.stream()
+                .filter(entry -> !entry.isMarker())
+                .mapToLong(Entry::created)
+                .min()
+                .orElse(Long.MAX_VALUE);
+        List<Entry> possibleHolders = new ArrayList<>();
+        for (Entry orphan : orphans(queue)) {
+            if (orphan.created() > firstLive) {
+                // An older key has outlived this claim, so it was never granted.
+                update(orphan, Ops.delete(orphan.key()), limit);
+            } else {
+                possibleHolders.add(orphan);
+            }
+        }
+        expire(possibleHolders, limit);
+    }
+
+    /** Handles the orphans among keys of any names. Returns whether there were any. */
+    boolean sweep(List<Entry> page, Deadline limit) throws StoreFailure, InterruptedException {
+        List<Entry> suspects = orphans(page).stream()
+                .filter(marker -> !claims.contains(StoredLayout.claimKey(marker.key())))
+                .toList();
+        if (suspects.isEmpty()) {
+            return false;
+        }
+        // A claim key may be on another page.
+        List<Entry> known = new ArrayList<>(suspects);
+        wire.txn(suspects.stream()
+                        .map(marker -> Ops.get(StoredLayout.claimKey(marker.key())))
+                        .toList())
+                .await(limit)
+                .reads()
+                .forEach(known::addAll);
+        List<Entry> orphans = orphans(known);
+        expire(orphans, limit);
+        return !orphans.isEmpty();
+    }
+
+    private static List<Entry> orphans(List<Entry> entries) {
+        Set<Long> live = entries.stream()
+                .filter(entry -> !entry.isMarker())
+                .map(Entry::created)
+                .collect(Collectors.toSet());
+        return entries.stream()
+                .filter(entry -> entry.isPermanentMarker() && !live.contains(entry.created()))
+                .toList();
+    }
+
+    /** Each lease must be granted after the read that showed the orphans. */
+    private void expire(List<Entry> orphans, Deadline limit) throws StoreFailure, InterruptedException {
+        Map<Long, Long> leases = new HashMap<>();
+        for (Entry orphan : orphans) {
+            long seconds = StoredLayout.seconds(orphan.value());
+            Long lease = leases.get(seconds);
+            if (lease == null) {
+                lease = wire.grant(seconds).await(limit).lease();
+                leases.put(seconds, lease);
+            }
+            try {
+                update(orphan, Ops.put(orphan.key(), orphan.value(), lease), limit);
+            } catch (Failures.LeaseGone e) {
+                expire(List.of(orphan), limit);
+            }
+        }
+    }
+
+    /** The first client wins, so that later ones cannot prolong the quarantine. */
+    private void update(Entry orphan, RequestOp change, Deadline limit) throws StoreFailure, InterruptedException {
+        wire.txn(TxnRequest.newBuilder().addCompare(Ops.unchanged(orphan)).addSuccess(change))
+                .await(limit);
+    }
+}

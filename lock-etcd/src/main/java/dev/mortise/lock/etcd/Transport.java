@@ -1,0 +1,71 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import io.etcd.jetcd.api.TxnRequest;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends single requests to etcd. A future fails with a {@link StoreFailure}, and may never complete; {@link Call} adds
+ * the timeout and the retries. Thread-safe.
+ */
+interface Transport extends AutoCloseable {
+
+    /**
+     * The response to a transaction.
+     *
+     * @param reads the keys from each read of the branch that ran, in order
+     */
+    record Result(boolean succeeded, List<List<Entry>> reads, long revision, long term) {}
+
+    /** The remaining seconds of a lease; zero or less if it was not found. */
+    record Ttl(long lease, long seconds, long term) {}
+
+    /** The store, for messages. */
+    String shown();
+
+    /** The server in use, for messages. */
+    String server();
+
+    /** How many servers {@link #failOver} chooses from. */
+    int servers();
+
+    /** Identifies the connection in use. It changes with each failover. */
+    int connection();
+
+    /**
+     * Stops using a connection, unless another caller already has.
+     *
+     * @param silent whether it gave no response at all, and so may be dead
+     */
+    void failOver(int connection, boolean silent);
+
+    /** Whether transactions can compare a key range, and {@link #watch(StoredLayout, Watching.Departures)} works. */
+    boolean supportsRanges();
+
+    CompletableFuture<Result> txn(TxnRequest request);
+
+    CompletableFuture<Ttl> grant(long seconds);
+
+    CompletableFuture<Ttl> keepAlive(long lease);
+
+    CompletableFuture<Ttl> timeToLive(long lease);
+
+    /** Watches for the deletion of a key. */
+    Watching watch(String key);
+
+    /** Watches for all deletions in a queue, without gaps. Returns null if that is not supported. */
+    @Nullable
+    Watching watch(StoredLayout keys, Watching.Departures to);
+
+    /** Checks the servers at connect, and returns the versions that they report. */
+    Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException;
+
+    boolean isClosed();
+
+    @Override
+    void close();
+}

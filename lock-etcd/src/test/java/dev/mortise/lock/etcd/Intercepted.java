@@ -1,0 +1,43 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.spi.BackendContext;
+import io.etcd.jetcd.api.TxnRequest;
+import java.lang.reflect.Proxy;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.UnaryOperator;
+
+/** A real transport whose transactions and keep-alives a test can change. */
+final class Intercepted {
+    volatile Function<TxnRequest, CompletableFuture<Result>> onTxn;
+    volatile UnaryOperator<Ttl> onKeepAlive = response -> response;
+    final Transport real;
+    final EtcdBackend backend;
+
+    Intercepted(List<Connections.Address> addresses, BackendContext context) {
+        Settings settings = new Settings(StoredLayout.PREFIX, context);
+        Connections connections = new Connections("etcd://intercepted", addresses, null, context.callTimeout());
+        real = new GrpcTransport(connections, new Login(connections, null, ""), settings.resendAfter());
+        onTxn = real::txn;
+        Object proxy = Proxy.newProxyInstance(
+                Transport.class.getClassLoader(),
+                new Class<?>[] {Transport.class},
+                (self, method, arguments) -> switch (method.getName()) {
+                    case "txn" -> onTxn.apply((TxnRequest) arguments[0]);
+                    case "keepAlive" -> real.keepAlive((Long) arguments[0]).thenApply(onKeepAlive);
+                    default -> method.invoke(real, arguments);
+                });
+        backend = new EtcdBackend((Transport) proxy, settings).opened();
+    }
+
+    /** Handles the next transaction, and passes on later ones. */
+    void once(Function<TxnRequest, CompletableFuture<Result>> handler) {
+        onTxn = request -> {
+            onTxn = real::txn;
+            return handler.apply(request);
+        };
+    }
+}

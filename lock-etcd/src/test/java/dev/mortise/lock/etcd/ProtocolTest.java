@@ -1,0 +1,302 @@
+package dev.mortise.lock.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import io.etcd.jetcd.api.TxnRequest;
+import io.grpc.Context;
+import io.grpc.Status;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Delayed requests, former leaders and shared leases on a real server. The test moves the client's clock. */
+class ProtocolTest {
+    private static final Duration LEASE = Duration.ofSeconds(20);
+    private static EtcdServer server;
+
+    private final AtomicLong clock = new AtomicLong();
+    private final Intercepted client = connect();
+    private final EtcdBackend backend = client.backend;
+
+    @BeforeAll
+    static void start() {
+        server = new EtcdServer();
+    }
+
+    @AfterAll
+    static void stop() {
+        server.close();
+    }
+
+    @AfterEach
+    void close() {
+        backend.close();
+        server.deleteAll("mortise//");
+    }
+
+    private Intercepted connect() {
+        return new Intercepted(
+                List.of(new Connections.Address("127.0.0.1", server.port())),
+                BackendContext.of(clock::get, Duration.ofSeconds(3)));
+    }
+
+    private void pass(int seconds) {
+        clock.addAndGet(TimeUnit.SECONDS.toNanos(seconds));
+    }
+
+    private Grant grant(String name) throws InterruptedException {
+        return backend.acquire(Holds.claim(name, LEASE), Duration.ZERO).grant().orElseThrow();
+    }
+
+    /** Claim keys and markers. */
+    private static int keys(String name) {
+        return server.count("mortise//" + name);
+    }
+
+    private static FutureTask<Attempt> startWaiter(LockBackend by, Claim claim) {
+        FutureTask<Attempt> wait = new FutureTask<>(() -> by.acquire(claim, Duration.ofMinutes(1)));
+        Thread unused = EtcdStore.inAThread(wait);
+        await().until(() -> keys(claim.name() + "/" + claim.owner()) == 1);
+        return wait;
+    }
+
+    private void formerLeaderAnswers(int keepAlives) {
+        AtomicInteger left = new AtomicInteger(keepAlives);
+        client.onKeepAlive =
+                ttl -> left.getAndDecrement() > 0 ? new Ttl(ttl.lease(), ttl.seconds(), ttl.term() - 1) : ttl;
+    }
+
+    /** Holds back the next transaction. The result delivers it. */
+    private Runnable delayNext() {
+        AtomicReference<TxnRequest> delayed = new AtomicReference<>();
+        client.once(request -> {
+            delayed.set(request);
+            return new CompletableFuture<>();
+        });
+        return () -> client.real.txn(delayed.get()).join();
+    }
+
+    private void applyNextThenFail(Status status) {
+        client.once(request -> client.real
+                .txn(request)
+                .thenCompose(result -> CompletableFuture.failedFuture(
+                        Failures.of(status.asException(), "server", true, Failures.Kind.PLAIN))));
+    }
+
+    @Test
+    void keepAliveOfAFormerLeaderDoesNotRenew() throws Exception {
+        Grant held = grant("a");
+        pass(7);
+        formerLeaderAnswers(3);
+        assertThatThrownBy(() -> backend.renew(List.of(held))).isInstanceOf(LockStoreException.class);
+        assertThat(backend.renew(List.of(held)).live()).extracting(Grant::since).containsExactly(clock.get());
+    }
+
+    @Test
+    void grantCountsFromTheLastConfirmedKeepAlive() throws Exception {
+        grant("a");
+        pass(6);
+        formerLeaderAnswers(1);
+        assertThat(grant("b").since()).isZero();
+        assertThat(grant("c").since()).isEqualTo(clock.get());
+        pass(11);
+        formerLeaderAnswers(1);
+        assertThat(grant("d").since()).as("confirmed again after half a lease").isEqualTo(clock.get());
+    }
+
+    @Test
+    void keyWhoseLeaseIsNotFoundIsUnknown() throws Exception {
+        Grant held = grant("a");
+        client.onKeepAlive = ttl -> new Ttl(ttl.lease(), 0, ttl.term());
+        assertThatThrownBy(() -> backend.renew(List.of(held))).isInstanceOf(LockStoreException.class);
+        server.evict("a");
+        assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);
+    }
+
+    @Test
+    void grantDoesNotCountFromAKeepAliveAfterItsKeyVanished() throws Exception {
+        Grant other = grant("a");
+        client.once(request -> {
+            Result created = client.real.txn(request).join();
+            server.deleteAll("mortise//b/");
+            pass(4);
+            assertThat(backend.renew(List.of(other)).live()).hasSize(1);
+            return CompletableFuture.completedFuture(created);
+        });
+        assertThat(grant("b").since()).isZero();
+    }
+
+    @Test
+    void unrenewedClaimEndsOnALeaseThatLivesOn() throws Exception {
+        Grant kept = grant("a");
+        Grant dropped = grant("b");
+        pass(15);
+        backend.renew(List.of(kept));
+        pass(5);
+        await().until(() -> keys("b") == 0);
+        assertThat(backend.renew(List.of(kept, dropped)).ended()).containsExactly(dropped);
+        assertThat(keys("a")).isEqualTo(2);
+    }
+
+    @Test
+    void delayedAcquireCreatesNothingAfterItsRelease() throws Exception {
+        Grant other = grant("a");
+        Runnable late = delayNext();
+        assertThat(backend.release(grant("b").claim())).isTrue();
+        late.run();
+        assertThat(keys("b")).isZero();
+        assertThat(backend.renew(List.of(other)).live()).hasSize(1);
+    }
+
+    @Test
+    void delayedAcquireCreatesNothingAfterItsRefusal() throws Exception {
+        Grant held = grant("a");
+        Runnable late = delayNext();
+        assertThat(backend.acquire(Holds.claim("a", LEASE), Duration.ZERO).grant())
+                .isEmpty();
+        backend.release(held.claim());
+        late.run();
+        assertThat(keys("a")).isZero();
+    }
+
+    @Test
+    void delayedRemovalSparesAnOwnerThatRejoined() throws Exception {
+        Grant first = grant("a");
+        Runnable late = delayNext();
+        pass(20);
+        await().until(() -> backend.known() == 0);
+        Grant second = backend.acquire(first.claim(), Duration.ZERO).grant().orElseThrow();
+        late.run();
+        assertThat(backend.renew(List.of(second)).live()).hasSize(1);
+    }
+
+    @Test
+    void resentAcquireFindsItsOwnKey() throws Exception {
+        applyNextThenFail(Status.UNAVAILABLE);
+        assertThat(grant("a").token())
+                .isEqualTo(backend.holder("a").orElseThrow().token());
+        assertThat(keys("a")).isEqualTo(2);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "RESOURCE_EXHAUSTED, etcdserver: mvcc: database space exceeded",
+        "DATA_LOSS, etcdserver: corrupt cluster",
+        "FAILED_PRECONDITION, an error of a later version"
+    })
+    void keysOfAFailedAcquireLiveOneLeaseAtMost(Status.Code code, String message) {
+        applyNextThenFail(code.toStatus().withDescription(message));
+        assertThatThrownBy(() -> grant("a"))
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.mayHaveTakenEffect()).isTrue());
+        assertThat(keys("a")).isEqualTo(2);
+        pass(20);
+        await().until(() -> keys("a") == 0);
+    }
+
+    @Test
+    void revokedHolderRemovesItsMarkerAtItsDeadline() throws Exception {
+        Grant held = grant("a");
+        server.revokeLeases();
+        assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);
+        assertThat(backend.release(held.claim())).isFalse();
+        assertThat(backend.acquire(Holds.claim("a", LEASE), Duration.ZERO).grant())
+                .isEmpty();
+        assertThat(backend.holder("a").orElseThrow().owner()).isEqualTo(held.owner());
+        pass(20);
+        await().until(() -> keys("a") == 0);
+    }
+
+    @Test
+    void waiterThatCrashedBehindAHolderCausesNoQuarantine() throws Exception {
+        Grant held = grant("a");
+        server.ctl("put", "mortise//a0 marker/crashed", "1:3600");
+        FutureTask<Attempt> wait = startWaiter(backend, Holds.claim("a", LEASE));
+        await().until(() -> keys("a") == 4);
+        backend.release(held.claim());
+        assertThat(wait.get(10, TimeUnit.SECONDS).grant()).isPresent();
+    }
+
+    @Test
+    void longQueueWaitsForAMarkerAtItsHead() throws Exception {
+        Grant held = grant("a");
+        List<FutureTask<Attempt>> waits = Stream.generate(() -> startWaiter(backend, Holds.claim("a", LEASE)))
+                .limit(2 * QueueView.NEAR)
+                .toList();
+        server.deleteAll("mortise//a/");
+        await().until(() -> keys("a/") == waits.size());
+        assertThat(waits).noneMatch(Future::isDone);
+        backend.release(held.claim());
+        await().until(() -> waits.stream().filter(Future::isDone).count() == 1);
+    }
+
+    @Test
+    void sweepRemovesOnlyOrphanedMarkers() throws Exception {
+        try (EtcdBackend live = connect().backend) {
+            live.acquire(Holds.claim("live", Duration.ofHours(1)), Duration.ZERO);
+            try (EtcdBackend crashed = connect().backend) {
+                for (int i = 0; i < 150; i++) {
+                    crashed.acquire(Holds.claim("dead-" + i, Duration.ofSeconds(1)), Duration.ZERO);
+                }
+            }
+            await().until(() -> keys("dead") == 150);
+            pass(30);
+            await().atMost(Duration.ofSeconds(30)).until(() -> keys("dead") == 0);
+            assertThat(server.ctl("get", "--prefix", "mortise//live0", "-w", "fields"))
+                    .contains("\"Lease\" : 0");
+        }
+    }
+
+    @Test
+    void closeRemovesWaitersButNotHolders() throws Exception {
+        Grant held = grant("a");
+        FutureTask<Attempt> wait = startWaiter(backend, Holds.claim("a", LEASE));
+        backend.close();
+        assertThatThrownBy(wait::get).hasMessageContaining("closed");
+        assertThat(keys("a")).isEqualTo(2);
+        assertThat(keys("a/" + held.owner())).isEqualTo(1);
+    }
+
+    @Test
+    void markersStayApartFromSimilarNames() throws Exception {
+        List<Grant> grants = new ArrayList<>();
+        for (String name : List.of("a0", "a0 ", "a0!", "a0 marker/", "a0\0", "a", "a00", "0")) {
+            grants.add(grant(name));
+        }
+        assertThat(grants).allMatch(held -> backend.release(held.claim()));
+        assertThat(keys("")).isZero();
+    }
+
+    @Test
+    void cancelledGrpcContextOfTheCallerIsIgnored() throws Exception {
+        Context.CancellableContext request = Context.current().withCancellation();
+        request.cancel(null);
+        assertThat(request.call(() -> backend.release(grant("a").claim()))).isTrue();
+    }
+}
