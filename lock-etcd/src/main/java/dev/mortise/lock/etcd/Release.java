@@ -49,9 +49,10 @@ final class Release {
             try {
                 claims.settle(state, limit);
                 ClaimState next = successor == null ? null : prepare(state, successor.claim(), limit);
-                return successor == null || next == null
-                        ? delete(keys, claim, state, false, limit)
-                        : pass(state, next, successor.passed(), limit);
+                if (successor != null && next != null) {
+                    return pass(state, next, successor.passed(), limit);
+                }
+                return delete(keys, claim, state, false, limit);
             } finally {
                 state.endRelease();
             }

@@ -88,6 +88,11 @@ final class ClaimState {
         return prefix;
     }
 
+    /** The size of the node's path in the servers' log: with ten digits, and four bytes for the length. */
+    int pathBytes() {
+        return prefix.getBytes(StandardCharsets.UTF_8).length + 14;
+    }
+
     synchronized @Nullable Session session() {
         return session;
     }
@@ -153,7 +158,7 @@ final class ClaimState {
 
     synchronized void leaveSession() {
         if (session != null) {
-            session.removeUser();
+            session.removeUser(pathBytes());
             session = null;
         }
     }

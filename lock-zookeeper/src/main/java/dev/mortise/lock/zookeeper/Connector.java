@@ -1,29 +1,30 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Threads;
 import java.io.IOException;
-import java.net.InetAddress;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.net.InetSocketAddress;
 import java.net.Socket;
-import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.LongSupplier;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.apache.zookeeper.Watcher;
-import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ConnectStringParser;
-import org.apache.zookeeper.client.HostProvider;
 import org.apache.zookeeper.client.ZKClientConfig;
-import org.apache.zookeeper.data.ACL;
 
-/** How to come to the servers: where they are, who asks, and what TLS is asked for. Immutable. */
+/** Opens ZooKeeper handles with the configured servers, logins and TLS settings. Thread-safe. */
 class Connector {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
+
     /** A proof of who asks. */
     static final class Login {
         private final String scheme;
@@ -41,20 +42,27 @@ class Connector {
     private final Supplier<String> hosts;
     private final List<Login> logins;
     private final ZKClientConfig config;
+    private final Rights rights;
+    private final AtomicInteger firstServer =
+            new AtomicInteger(ThreadLocalRandom.current().nextInt(1 << 20));
 
     /**
      * @param hosts {@code h1:2181,h2:2181}, asked for anew with each session
      * @param logins none for anybody
      */
-    Connector(Supplier<String> hosts, List<Login> logins, ZKClientConfig config) {
+    Connector(Supplier<String> hosts, List<Login> logins, ZKClientConfig config, Rights rights) {
+        this.rights = rights;
         this.hosts = hosts;
         this.logins = List.copyOf(logins);
         this.config = config;
     }
 
-    /** What whoever logs in may do with the nodes that he makes: everything, and nobody else anything. */
-    List<ACL> rights() {
-        return logins.isEmpty() ? ZooDefs.Ids.OPEN_ACL_UNSAFE : ZooDefs.Ids.CREATOR_ALL_ACL;
+    Rights rights() {
+        return rights;
+    }
+
+    Hosts provider(Hosts.Listener listener) {
+        return new Hosts(this::addresses, firstServer, listener);
     }
 
     List<InetSocketAddress> addresses() {
@@ -85,9 +93,67 @@ class Connector {
         return handle;
     }
 
+    /**
+     * Opens and closes a session to learn the timeout that this server grants. Returns zero if it does not respond.
+     */
+    int grantedTimeout(InetSocketAddress server, int askedMillis, Deadline limit)
+            throws IOException, InterruptedException {
+        CompletableFuture<Boolean> connected = new CompletableFuture<>();
+        AtomicInteger attempts = new AtomicInteger();
+        Hosts.Listener once = new Hosts.Listener() {
+            @Override
+            public boolean connecting(InetSocketAddress address) {
+                if (attempts.incrementAndGet() > 1) {
+                    connected.complete(false);
+                }
+                return !connected.isDone();
+            }
+
+            @Override
+            public void connected() {
+                connected.complete(true);
+            }
+        };
+        ZooKeeper handle = new ZooKeeper(
+                hosts.get(),
+                askedMillis,
+                event -> {},
+                false,
+                new Hosts(() -> List.of(server), new AtomicInteger(), once),
+                config);
+        try {
+            return limit.get(connected) ? handle.getSessionTimeout() : 0;
+        } catch (TimeoutException e) {
+            return 0;
+        } finally {
+            Threads.start("mortise-zookeeper-close", () -> close(handle, server));
+        }
+    }
+
+    /** Drops a pending connection attempt first, because closing would wait for it. */
+    private void close(ZooKeeper handle, InetSocketAddress server) {
+        try {
+            if (handle.getSessionTimeout() == 0) {
+                handle.updateServerList(hosts.get());
+            }
+            handle.close();
+        } catch (IOException | InterruptedException e) {
+            LOG.log(Level.DEBUG, "closing a session on " + server, e);
+        }
+    }
+
+    /**
+     * The bytes of node paths that one session may own. Servers log the end of a session as one record with all its
+     * paths, and cannot restart from a record far above {@code jute.maxbuffer} (ZOOKEEPER-4306).
+     */
+    int pathBytesPerSession() {
+        int usual = ZKClientConfig.CLIENT_MAX_PACKET_LENGTH_DEFAULT;
+        return Math.min(usual, config.getInt(ZKClientConfig.JUTE_MAXBUFFER, usual)) / 2;
+    }
+
     /** A second way to a session that is there already, as one that has seen nothing yet. Does not wait for it. */
-    Again again(ZooKeeper session, Watcher watcher) throws IOException {
-        Hosts provider = new Hosts(addresses(), 1, System::nanoTime);
+    Again again(ZooKeeper session, Watcher watcher, Hosts.Listener listener) throws IOException {
+        Hosts provider = provider(listener);
         return new Again(hosts.get(), session, watcher, provider, config);
     }
 
@@ -136,105 +202,5 @@ class Connector {
             }
         }
         return String.join("; ", all);
-    }
-
-    /**
-     * Which server to try next. ZooKeeper's own waits a second for each round, gives a server that does not answer a part of the
-     * session's time, and cannot be made to leave one that hangs.
-     */
-    static final class Hosts implements HostProvider {
-        private static final AtomicLong CONNECTIONS = new AtomicLong();
-
-        private final LongSupplier ticker;
-        private final int size;
-        private final List<InetSocketAddress> all;
-        private int at = -1;
-        private int tried;
-        private long begun;
-        private long firstBegun;
-        private boolean connected;
-        private volatile long connection;
-
-        /**
-         * @param parts a connection may take this part of a session's time
-         */
-        Hosts(List<InetSocketAddress> all, int parts, LongSupplier ticker) {
-            this.all = new ArrayList<>(all);
-            Collections.shuffle(this.all);
-            this.size = Math.max(parts, all.size());
-            this.ticker = ticker;
-        }
-
-        @Override
-        public int size() {
-            return size;
-        }
-
-        @Override
-        public InetSocketAddress next(long spinDelay) {
-            InetSocketAddress next;
-            boolean round;
-            synchronized (this) {
-                at = (at + 1) % all.size();
-                next = all.get(at);
-                round = tried >= all.size();
-                tried++;
-            }
-            if (round) {
-                try {
-                    Thread.sleep(Math.min(spinDelay, 100));
-                } catch (InterruptedException e) {
-                    Thread.currentThread().interrupt();
-                }
-            }
-            InetSocketAddress resolved = resolve(next);
-            synchronized (this) {
-                begun = ticker.getAsLong();
-            }
-            return resolved;
-        }
-
-        private static InetSocketAddress resolve(InetSocketAddress address) {
-            try {
-                InetAddress[] found = InetAddress.getAllByName(address.getHostString());
-                InetAddress one = found[(int) (System.nanoTime() >>> 10 & 0xffff) % found.length];
-                return new InetSocketAddress(one, address.getPort());
-            } catch (UnknownHostException e) {
-                return address;
-            }
-        }
-
-        /** On the thread that called {@link #next}. */
-        @Override
-        public synchronized void onConnected() {
-            connection = CONNECTIONS.incrementAndGet();
-            tried = 0;
-            if (!connected) {
-                connected = true;
-                firstBegun = begun;
-            }
-        }
-
-        /** Which one there is, or was last; no number comes twice. 0 before the first. */
-        long connection() {
-            return connection;
-        }
-
-        /** When the connection was begun over which the session was made. */
-        synchronized long firstBegun() {
-            return firstBegun;
-        }
-
-        /** Always another one, please. */
-        @Override
-        public synchronized boolean updateServerList(Collection<InetSocketAddress> servers, InetSocketAddress current) {
-            if (!all.containsAll(servers) || !servers.containsAll(all)) {
-                all.clear();
-                all.addAll(servers);
-                Collections.shuffle(all);
-                at = -1;
-            }
-            return true;
-        }
     }
 }

@@ -39,9 +39,11 @@ final class Failures {
                     case NOAUTH ->
                         "give its user the rights listed in docs/stores/zookeeper.md on this node, or the right user and"
                                 + " password";
-                    case AUTHFAILED -> "check the options user and password, or password-file";
-                    case INVALIDACL, SESSIONCLOSEDREQUIRESASLAUTH ->
-                        "give user and password (or password-file) in the URI or as options";
+                    case AUTHFAILED ->
+                        "check the options user and password (or password-file), or the JAAS configuration for SASL";
+                    case INVALIDACL -> "check the option acl or the ACL provider, and that the client logs in";
+                    case SESSIONCLOSEDREQUIRESASLAUTH ->
+                        "give user and password (or password-file) in the URI or as options, or a JAAS configuration for SASL";
                     case NONODE -> "somebody has removed it: try again";
                     case QUOTAEXCEEDED -> "raise the quota, or lock fewer names at a time";
                     case NOTREADONLY -> "it has lost the other servers: try again when they are back";

@@ -28,7 +28,7 @@ final class Keeper {
                 new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-zookeeper-keeper"));
         one.setRemoveOnCancelPolicy(true);
         keeper = one;
-        long each = Math.max(5_000_000, Math.min(settings.shortest() / 10, 400_000_000));
+        long each = Math.max(5_000_000, Math.min(settings.shortest() / 10, 100_000_000));
         Object unused = keeper.scheduleWithFixedDelay(this::tend, each, each, TimeUnit.NANOSECONDS);
     }
 
@@ -46,7 +46,7 @@ final class Keeper {
                     session.keepAlive(path, state.data(), now);
                 }
             });
-            sessions.closeUnused(now);
+            sessions.tend(now);
         } catch (RuntimeException e) {
             LOG.log(Level.WARNING, settings.store() + ": looking after the sessions failed; it is done again", e);
         }
@@ -55,12 +55,12 @@ final class Keeper {
     private void tend(ClaimState state, long now, Map<Session, ClaimState> waiting) {
         synchronized (state) {
             Session session = state.session();
-            if (session != null && session.isExpired() && !state.isBusy()) {
+            if (session != null && session.link().isExpired() && !state.isBusy()) {
                 claims.drop(state);
                 return;
             }
             if (state.isBusy()) {
-                if (state.isWaiting() && session != null && !session.isDead()) {
+                if (state.isWaiting() && session != null && !session.link().isDead()) {
                     waiting.putIfAbsent(session, state);
                 }
                 return;

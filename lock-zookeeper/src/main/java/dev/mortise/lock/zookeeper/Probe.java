@@ -25,17 +25,16 @@ final class Probe {
             while (true) {
                 // ZooKeeper's client limits a connection attempt to the session timeout, then sleeps up to a second.
                 boolean last = limit.left() <= TimeUnit.MILLISECONDS.toNanos(2L * asked);
-                Session first =
-                        new Session(connector, 0, asked, connector.addresses().size(), 1, context::nanoTime);
+                Session first = new Session(connector, 0, asked, 1, context);
                 try {
                     Deadline until = last ? limit : Deadline.after(TimeUnit.MILLISECONDS.toNanos(asked));
-                    if (!until.get(first.opened())) {
-                        throw first.isRefused()
+                    if (!until.get(first.link().opened())) {
+                        throw first.link().isRefused()
                                 ? Failures.answered(Code.AUTHFAILED.intValue(), paths.root())
                                 : Failures.silence("the session ended at once");
                     }
-                    Duration shortest = Duration.ofNanos(first.timeout());
-                    Reply root = new RootNode(paths, chroot, connector.rights()).ensure(first, limit);
+                    Duration shortest = Duration.ofNanos(first.proof().timeout());
+                    Reply root = new RootNode(paths, chroot).ensure(first, limit);
                     if (!root.is(Code.SESSIONEXPIRED)) {
                         return shortest;
                     }
@@ -51,8 +50,8 @@ final class Probe {
                                     + connector.whyNot((int)
                                             Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
                 } finally {
-                    if (first.opened().isDone()) {
-                        first.close(callTimeoutShare(context));
+                    if (first.link().opened().isDone()) {
+                        first.link().close(callTimeoutShare(context));
                     } else {
                         Sessions.closeElsewhere(first, context.callTimeout().toNanos());
                     }

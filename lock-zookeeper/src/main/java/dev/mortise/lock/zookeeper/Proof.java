@@ -1,6 +1,8 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Nanos;
 import java.util.ArrayDeque;
+import java.util.OptionalLong;
 
 /**
  * Until when a session is certain to live, as far as the answers show that it has had.
@@ -48,6 +50,12 @@ final class Proof {
 
     private long lastBase;
 
+    /** The latest end of any lease that was granted on this session. */
+    private long promised;
+
+    /** While the session is being resumed: the earliest end that the new server may give it. */
+    private OptionalLong resumedEnd = OptionalLong.empty();
+
     /**
      * Of a session that is not open yet.
      *
@@ -65,6 +73,40 @@ final class Proof {
         opened = true;
         end = begun + timeout;
         lastBase = begun;
+        promised = begun;
+    }
+
+    /**
+     * Call before resuming the session, which replaces its timeout even if the response is lost.
+     *
+     * @param newEnd the earliest end that it can get
+     * @return false if a holder relies on it for longer
+     */
+    synchronized boolean mayResume(long newEnd) {
+        if (promised - newEnd > 0) {
+            return false;
+        }
+        resumedEnd = OptionalLong.of(Nanos.earlier(newEnd, resumedEnd.orElse(newEnd)));
+        return true;
+    }
+
+    /** The session was resumed over a connection begun at this time or later. */
+    synchronized void resumed(long begun, long newTimeout) {
+        timeout = Math.min(timeout, newTimeout);
+        end = Nanos.earlier(end, begun + timeout);
+        resumedEnd = OptionalLong.empty();
+    }
+
+    /** Returns the start of a lease that ends within the session's proven life, and no later than {@code sent}. */
+    synchronized long promise(long sent, long length) {
+        long since = Nanos.earlier(sent, Nanos.earlier(end, resumedEnd.orElse(end)) - length);
+        promised = Nanos.later(promised, since + length);
+        return since;
+    }
+
+    /** The shortest timeout that any server has granted. */
+    synchronized long timeout() {
+        return timeout;
     }
 
     /** A request was answered by the server. A write counts as one only if it has taken effect. */

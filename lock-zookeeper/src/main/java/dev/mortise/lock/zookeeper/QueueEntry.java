@@ -50,23 +50,25 @@ final class QueueEntry {
     }
 
     boolean takePlace(Deadline until) throws StoreFailure, InterruptedException {
-        Session session = sessions.sessionFor(lease, until);
+        Session session = sessions.sessionFor(lease, state.pathBytes(), until);
         Numbers.Last last = numbers.take(state.container());
         // If the last claim's sequence number showed that it was alone, try without a listing.
-        boolean alone = last != null && last.followed() && last.connection() == session.connection();
+        boolean alone = last != null
+                && last.followed()
+                && last.connection() == session.link().connection();
         CompletableFuture<Reply> create = null;
         CompletableFuture<Reply> list = null;
         synchronized (state) {
             state.joinSession(session);
             if (!alone || !settings.here()) {
-                create = session.create(state.prefix(), state.data(), settings.rights());
+                create = session.create(state.prefix(), state.data());
             }
             if (!alone) {
                 list = session.children(state.container());
             }
         }
         Reply made = create == null
-                ? session.createHere(state.prefix(), state.data(), settings.rights())
+                ? session.createHere(state.prefix(), state.data())
                 : sessions.answer(session, create, until);
         for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
             if (i > 100 || until.isOver()) {
@@ -74,15 +76,13 @@ final class QueueEntry {
             }
             if (made.is(Code.NONODE)) {
                 made = sessions.answer(
-                        session,
-                        session.createBoth(state.container(), state.prefix(), state.data(), settings.rights()),
-                        until);
+                        session, session.createBoth(state.container(), state.prefix(), state.data()), until);
                 if (made.is(Code.NONODE)) {
-                    Reply root = new RootNode(settings.paths(), "", settings.rights()).ensure(session, until);
+                    Reply root = new RootNode(settings.paths(), "").ensure(session, until);
                     made = root.isFine() ? made : root;
                 }
             } else {
-                made = sessions.answer(session, session.create(state.prefix(), state.data(), settings.rights()), until);
+                made = sessions.answer(session, session.create(state.prefix(), state.data()), until);
             }
             list = session.children(state.container());
         }
@@ -92,10 +92,7 @@ final class QueueEntry {
         }
         if (made.isToBeSentAgain()) {
             // The node may exist, so look for it instead of creating a second one.
-            if (!find(session)) {
-                throw Failures.silence("the connection broke before the answer came");
-            }
-            return confirm(session, until);
+            return find(session, until) && confirm(session, until);
         }
         String path = made.path();
         if (!made.isFine() || path == null) {
@@ -134,10 +131,10 @@ final class QueueEntry {
     /** For a repeated acquire: whether the earlier node still exists. */
     boolean placeKept() throws StoreFailure, InterruptedException {
         Session session = state.session();
-        if (session == null || session.isDead()) {
+        if (session == null || session.link().isDead()) {
             return false;
         }
-        if (state.path() == null && !find(session)) {
+        if (state.path() == null && !find(session, limit)) {
             return false;
         }
         return confirm(session, limit);
@@ -150,17 +147,17 @@ final class QueueEntry {
     }
 
     /** Finds the node by its owner after a lost response. */
-    private boolean find(Session session) throws StoreFailure, InterruptedException {
+    private boolean find(Session session, Deadline until) throws StoreFailure, InterruptedException {
         String mine = StoredLayout.last(state.prefix());
         while (true) {
             CompletableFuture<Reply> sync = session.sync(state.container());
-            Reply list = sessions.answer(session, session.children(state.container()), limit);
-            Reply synced = sessions.answer(session, sync, limit);
+            Reply list = sessions.answer(session, session.children(state.container()), until);
+            Reply synced = sessions.answer(session, sync, until);
             if (list.isToBeSentAgain() || synced.isToBeSentAgain()) {
-                sessions.waitForConnection(session, limit);
+                sessions.waitForConnection(session, until);
                 continue;
             }
-            if (!list.isFine()) {
+            if (!updateQueue(list)) {
                 return false;
             }
             String first = StoredLayout.first(list.children().stream()
@@ -253,12 +250,12 @@ final class QueueEntry {
 
     Grant granted(Session session) throws StoreFailure {
         long length = session.grantedLease();
-        long since = Nanos.earlier(sent, session.proof().end() - length);
+        long since = session.proof().promise(sent, length);
         return state.grant(queue.size() == 1 ? asLast : null, since, length);
     }
 
     private boolean isOurs(Session session, @Nullable Stat stat) {
-        return stat != null && stat.getEphemeralOwner() == session.id();
+        return stat != null && stat.getEphemeralOwner() == session.link().id();
     }
 
     private boolean updateQueue(Reply children) throws StoreFailure {

@@ -93,7 +93,7 @@ final class QueueWait {
                                     .toList(),
                     all);
             if (!awaitTurn(session, watched, before)) {
-                return session.isDead() ? null : refused();
+                return session.link().isDead() ? null : refused();
             }
             if (watched.isSure() && entry.isProven(session)) {
                 entry.knownFirst(own);
@@ -120,20 +120,22 @@ final class QueueWait {
     /** Returns true when the nodes ahead may be gone, and false at the end of the patience or of the session. */
     private boolean awaitTurn(Session session, Ahead ahead, String before) throws StoreFailure, InterruptedException {
         boolean watched = false;
+        long connection = session.link().connection();
         try {
             while (true) {
                 sessions.requireOpen();
-                if (session.isDead()) {
+                if (session.link().isDead()) {
                     return false;
                 }
-                if (session.disconnectedFor() > Nanos.of(settings.context().outageTolerance())) {
+                if (session.link().disconnectedFor()
+                        > Nanos.of(settings.context().outageTolerance())) {
                     throw Failures.silence("no connection to a server");
                 }
                 if (!watched) {
                     watched = watch(session, ahead);
                     if (!watched) {
                         ahead.doubt();
-                        if (!session.isDead()) {
+                        if (!session.link().isDead()) {
                             sessions.waitForConnection(session, watchLimit);
                         }
                         continue;
@@ -144,8 +146,13 @@ final class QueueWait {
                 if (left <= 0) {
                     return ahead.come.isDone();
                 }
+                if (session.link().connection() != connection) {
+                    // The client may be configured not to restore its watches.
+                    ahead.doubt();
+                    return true;
+                }
                 if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
-                        && settings.context().nanoTime() - session.lastAnswer() > settings.callTimeout()) {
+                        && settings.context().nanoTime() - session.link().lastAnswer() > settings.callTimeout()) {
                     throw Failures.silence("no answer for longer than its session lives");
                 }
                 try {

@@ -135,7 +135,7 @@ final class Release {
             return limit.get(remove(state, waits));
         } catch (TimeoutException e) {
             if (session != null) {
-                session.kick(asked);
+                session.link().kick(asked);
             }
             return null;
         }
@@ -153,7 +153,7 @@ final class Release {
         }
         sessions.requireOpen();
         if (session != null) {
-            session.awaitConnected(Math.min(limit.left(), 100_000_000));
+            session.link().awaitConnected(Math.min(limit.left(), 100_000_000));
         }
     }
 
@@ -168,7 +168,7 @@ final class Release {
         synchronized (state) {
             session = state.session();
             path = state.path();
-            if (session == null || session.isExpired() || session.isRefused()) {
+            if (session == null || session.link().isExpired() || session.link().isRefused()) {
                 if (!state.isBusy()) {
                     claims.drop(state);
                 }
@@ -213,8 +213,9 @@ final class Release {
     }
 
     private static Removal removal(Reply reply, Session session) {
-        boolean known =
-                reply.isFine() || reply.is(Code.NONODE) || (reply.is(Code.SESSIONEXPIRED) && session.isExpired());
+        boolean known = reply.isFine()
+                || reply.is(Code.NONODE)
+                || (reply.is(Code.SESSIONEXPIRED) && session.link().isExpired());
         return new Removal(known, reply.isFine(), reply.code());
     }
 

@@ -1,7 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
@@ -49,7 +48,7 @@ final class RenewalBatch {
                 state.expireIfDue(now);
                 if (session == null || !state.holds(grant)) {
                     ended.add(grant);
-                } else if (session.isExpired()) {
+                } else if (session.link().isExpired()) {
                     claims.drop(state);
                     ended.add(grant);
                 } else if (!state.isOver()) {
@@ -109,7 +108,7 @@ final class RenewalBatch {
         /** Collects the results that arrive before the deadline. */
         void await(Deadline limit, List<Grant> live, List<Grant> ended) throws InterruptedException {
             while (!grants.isEmpty()) {
-                if (session.isExpired()) {
+                if (session.link().isExpired()) {
                     states.forEach(claims::drop);
                     ended.addAll(grants);
                     return;
@@ -122,7 +121,7 @@ final class RenewalBatch {
                         return;
                     }
                 } catch (TimeoutException e) {
-                    session.kick(asked);
+                    session.link().kick(asked);
                     return;
                 }
                 if (first.isFine() || first.is(Code.NONODE)) {
@@ -130,8 +129,8 @@ final class RenewalBatch {
                     claims.drop(states.remove(0));
                     ended.add(grants.remove(0));
                 } else if (first.isToBeSentAgain() && limit.left() > 0) {
-                    session.awaitConnected(Math.min(limit.left(), 100_000_000));
-                } else if (!first.is(Code.SESSIONEXPIRED) || !session.isExpired()) {
+                    session.link().awaitConnected(Math.min(limit.left(), 100_000_000));
+                } else if (!first.is(Code.SESSIONEXPIRED) || !session.link().isExpired()) {
                     return;
                 }
                 if (!grants.isEmpty()) {
@@ -143,7 +142,7 @@ final class RenewalBatch {
         private void judge(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
                 throws InterruptedException {
             long length = session.grantedLease();
-            long since = Nanos.earlier(write.sent(), session.proof().end() - length);
+            long since = session.proof().promise(write.sent(), length);
             for (int i = 0; i < grants.size(); i++) {
                 ClaimState state = states.get(i);
                 Grant grant = grants.get(i);
@@ -173,7 +172,7 @@ final class RenewalBatch {
         }
 
         private boolean isOf(ClaimState state, @Nullable Stat stat) {
-            return stat != null && stat.getEphemeralOwner() == session.id() && stat.getCzxid() == state.token();
+            return stat != null && stat.getEphemeralOwner() == session.link().id() && stat.getCzxid() == state.token();
         }
     }
 }

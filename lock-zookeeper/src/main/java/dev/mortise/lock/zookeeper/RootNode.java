@@ -5,22 +5,18 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.zookeeper.Session.Reply;
 import java.nio.charset.StandardCharsets;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 import org.apache.zookeeper.KeeperException.Code;
-import org.apache.zookeeper.data.ACL;
 
 /** The root of all locks, made when it is not there; its data says which layout is below it. */
 final class RootNode {
     private final StoredLayout paths;
     private final String chroot;
-    private final List<ACL> rights;
 
-    RootNode(StoredLayout paths, String chroot, List<ACL> rights) {
+    RootNode(StoredLayout paths, String chroot) {
         this.paths = paths;
         this.chroot = chroot;
-        this.rights = rights;
     }
 
     /**
@@ -55,7 +51,7 @@ final class RootNode {
                 }
             }
             if (root.isToBeSentAgain()) {
-                session.awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
+                session.link().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
             } else if (!root.isFine() && !root.is(Code.NODEEXISTS)) {
                 throw Failures.answered(root.code(), paths.root());
             }
@@ -68,7 +64,7 @@ final class RootNode {
             Reply there = answer(session.exists(part), limit);
             boolean isThere = !there.is(Code.NONODE);
             if (!isThere) {
-                there = answer(session.createRoot(part, new byte[0], rights), limit);
+                there = answer(session.createRoot(part, new byte[0]), limit);
             }
             // Who may not look at a node has learned that it is there.
             if (!there.isFine() && !there.is(Code.NODEEXISTS) && !(there.is(Code.NOAUTH) && isThere)) {
@@ -81,7 +77,7 @@ final class RootNode {
                 break;
             }
         }
-        return answer(session.createRoot(paths.root(), format, rights), limit);
+        return answer(session.createRoot(paths.root(), format), limit);
     }
 
     private static String cut(String text) {

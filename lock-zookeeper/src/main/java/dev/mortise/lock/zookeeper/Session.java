@@ -1,16 +1,13 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.spi.BackendContext;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 import org.apache.zookeeper.CreateMode;
@@ -18,20 +15,17 @@ import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.Op;
 import org.apache.zookeeper.OpResult;
-import org.apache.zookeeper.WatchedEvent;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.Watcher.WatcherType;
 import org.apache.zookeeper.ZooKeeper;
-import org.apache.zookeeper.data.ACL;
 import org.apache.zookeeper.data.Stat;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One session of ZooKeeper: the carrier of the claims of one length of lease. Its end is {@link Proof}'s to tell, never the
- * library's. Requests are sent at once and in order, and answered on the session's own thread, which must not wait. For any
- * thread.
+ * One ZooKeeper session and its requests. They are sent in order, and complete on the session's event thread, which
+ * must not block. Thread-safe.
  */
-final class Session implements Watcher {
+final class Session {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     /**
@@ -79,200 +73,72 @@ final class Session implements Watcher {
 
     private static final byte[] NOTHING = {};
 
+    /** A waiter sends a request this often, to notice a dead connection. */
+    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+
     private final long lease;
-    private final Proof proof;
-    private final Connector connector;
-    private final Connector.Hosts hosts;
+    private final Link link;
+    private final Rights rights;
     private final LongSupplier ticker;
     private final ZooKeeper handle;
-    private final long made;
 
-    /** The library tells of a connection before it has given the handle to whoever makes it. */
-    private final CountDownLatch built = new CountDownLatch(1);
-
-    private final CompletableFuture<Boolean> open = new CompletableFuture<>();
-
-    /** Claims that live here, or may. */
-    private final AtomicInteger users = new AtomicInteger();
+    /** The bytes of the paths of all nodes that this session owns, or may. */
+    private final AtomicInteger pathBytes = new AtomicInteger();
 
     /** When the keeper last wrote for those who wait here. */
     private volatile long lastBeat;
 
-    private volatile CompletableFuture<Void> change = new CompletableFuture<>();
-    private volatile boolean connected;
-
-    private volatile boolean expired;
-    private volatile boolean refused;
-    private volatile boolean closed;
-    private volatile long lastAnswer;
     private volatile long lastWrite;
-    private volatile long lastKick;
-
-    /** When its connection was lost, or when it was last asked about; only while it has none. */
-    private volatile long lostAt;
-
-    /** Unlike {@link #lostAt}, not moved by attempts to reconnect. */
-    private volatile long disconnectedAt;
+    private volatile long lastCheck;
 
     /**
-     * Begins one; {@link #opened} tells when it is there.
+     * Starts connecting.
      *
-     * @param lease of the claims that it is for, in nanoseconds
-     * @param timeoutMillis to ask for
-     * @param parts a connection may take this part of the timeout
+     * @param lease of its claims, in nanoseconds
      * @param tau see {@link Proof}
      */
-    Session(Connector connector, long lease, int timeoutMillis, int parts, long tau, LongSupplier ticker)
-            throws IOException {
-        this.connector = connector;
+    Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context) throws IOException {
         this.lease = lease;
-        this.ticker = ticker;
-        made = ticker.getAsLong();
-        lastAnswer = made;
-        lastWrite = made;
-        lastKick = made;
-        lastBeat = made;
-        lostAt = made;
-        proof = new Proof(tau, Math.max(1, tau / 16));
-        hosts = new Connector.Hosts(connector.addresses(), parts, ticker);
-        handle = connector.connect(timeoutMillis, this, hosts);
-        built.countDown();
+        ticker = context::nanoTime;
+        rights = connector.rights();
+        link = new Link(connector, timeoutMillis, tau, context);
+        handle = link.handle();
+        lastWrite = link.made();
+        lastBeat = link.made();
+        lastCheck = link.made();
     }
 
-    @Override
-    public void process(WatchedEvent event) {
-        if (event.getType() != Event.EventType.None) {
-            return;
-        }
-        try {
-            built.await();
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return;
-        }
-        switch (event.getState()) {
-            case SyncConnected -> {
-                if (!open.isDone()) {
-                    disconnectedAt = ticker.getAsLong();
-                    proof.opened(hosts.firstBegun(), TimeUnit.MILLISECONDS.toNanos(handle.getSessionTimeout()));
-                    open.complete(true);
-                }
-                connected = true;
-            }
-            case Expired, Closed -> {
-                expired |= event.getState() == Event.KeeperState.Expired;
-                connected = false;
-                open.complete(false);
-            }
-            case AuthFailed -> {
-                refused = true;
-                connected = false;
-                open.complete(false);
-            }
-            default -> {
-                // Told again with each attempt to connect that fails.
-                if (connected) {
-                    lostAt = ticker.getAsLong();
-                    disconnectedAt = lostAt;
-                }
-                connected = false;
-            }
-        }
-        changed();
+    Link link() {
+        return link;
     }
 
-    /**
-     * Asks the servers whether they know it, if it has no connection for so long. Its own handle does not come to hear: one
-     * that has seen more than they have is turned away by servers that have lost their data, again and again and without a
-     * word. Does not wait.
-     */
-    void askAgain(long lostFor) {
-        if (connected || isDead() || !proof.isOpened() || ticker.getAsLong() - lostAt < lostFor) {
-            return;
-        }
-        // Where they know it this counts as a sign of life to them: not again before it can have ended.
-        lostAt = ticker.getAsLong() + timeout();
-        Threads.start("mortise-zookeeper-ask", () -> ask(lostFor));
-    }
-
-    private void ask(long nanos) {
-        CompletableFuture<Event.KeeperState> said = new CompletableFuture<>();
-        Connector.Again again;
-        try {
-            again = connector.again(handle, event -> {
-                if (event.getState() == Event.KeeperState.SyncConnected
-                        || event.getState() == Event.KeeperState.Expired) {
-                    said.complete(event.getState());
-                }
-            });
-        } catch (IOException e) {
-            LOG.log(Level.DEBUG, "no second way to a session", e);
-            return;
-        }
-        try {
-            if (said.get(nanos, TimeUnit.NANOSECONDS) == Event.KeeperState.Expired) {
-                expired = true;
-                changed();
-            }
-        } catch (TimeoutException e) {
-            // Nobody is there to be asked; again in a while.
-            lostAt = ticker.getAsLong();
-        } catch (InterruptedException | ExecutionException e) {
-            LOG.log(Level.DEBUG, "asking for a session", e);
-        } finally {
-            again.leave();
-        }
-    }
-
-    private void changed() {
-        CompletableFuture<Void> was = change;
-        change = new CompletableFuture<>();
-        was.complete(null);
-    }
-
-    /** Whether it came to be; completes when that is known. */
-    CompletableFuture<Boolean> opened() {
-        return open;
-    }
-
-    /** The connection that it has, or had last. */
-    long connection() {
-        return hosts.connection();
-    }
-
-    /** The number of the session, which stands in its nodes. */
-    long id() {
-        return handle.getSessionId();
-    }
-
-    /** What the server gives, in nanoseconds; only when open. */
-    long timeout() {
-        return TimeUnit.MILLISECONDS.toNanos(handle.getSessionTimeout());
+    Proof proof() {
+        return link.proof();
     }
 
     long lease() {
         return lease;
     }
 
-    Proof proof() {
-        return proof;
-    }
-
     /** The requested lease, cut to half of the session timeout that the servers granted. */
     long grantedLease() {
-        return Math.min(lease, timeout() / 2);
+        return Math.min(lease, proof().timeout() / 2);
     }
 
-    void addUser() {
-        users.incrementAndGet();
+    void addUser(int bytes) {
+        pathBytes.addAndGet(bytes);
     }
 
-    void removeUser() {
-        users.decrementAndGet();
+    int pathBytes() {
+        return pathBytes.get();
+    }
+
+    void removeUser(int bytes) {
+        pathBytes.addAndGet(-bytes);
     }
 
     boolean isUnused() {
-        return users.get() == 0;
+        return pathBytes.get() == 0;
     }
 
     /** Writes to a waiter's node if no write has proved the session lately. Does not wait for the response. */
@@ -281,82 +147,9 @@ final class Session implements Watcher {
         if (now - lastWrite > grantedLease() / 3 && now - lastBeat > grantedLease() / 12) {
             lastBeat = now;
             Object unused = write(path, data);
-        }
-    }
-
-    boolean isExpired() {
-        return expired;
-    }
-
-    boolean isRefused() {
-        return refused;
-    }
-
-    boolean isClosed() {
-        return closed;
-    }
-
-    boolean isDead() {
-        return expired || refused || closed;
-    }
-
-    long lastAnswer() {
-        return lastAnswer;
-    }
-
-    /** Nanoseconds since an open session lost its connection; zero while it is connected. */
-    long disconnectedFor() {
-        return connected ? 0 : ticker.getAsLong() - disconnectedAt;
-    }
-
-    long made() {
-        return made;
-    }
-
-    /**
-     * Waits until it may make sense to ask again: it is connected, or something has happened.
-     *
-     * @param nanos at most so long
-     */
-    void awaitConnected(long nanos) throws InterruptedException {
-        CompletableFuture<Void> next = change;
-        if (connected || isDead()) {
-            // A request that failed a moment ago may have failed with a connection that is there no more.
-            TimeUnit.NANOSECONDS.sleep(Math.min(nanos, 1_000_000));
-            return;
-        }
-        try {
-            next.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
-        } catch (TimeoutException e) {
-            // Then its caller gives up.
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
-        }
-    }
-
-    /** Gives up a connection over which nothing was heard since then, so that another server is tried. */
-    void kick(long since) {
-        long now = ticker.getAsLong();
-        if (isDead() || lastAnswer - since > 0 || lastKick - since > 0) {
-            return;
-        }
-        lastKick = now;
-        try {
-            handle.updateServerList(connector.hosts());
-        } catch (IOException | RuntimeException e) {
-            LOG.log(Level.DEBUG, "a connection that does not answer could not be given up", e);
-        }
-    }
-
-    /** Ends the session, and with it every node that it made. Waits for the server at most so long. */
-    boolean close(long nanos) {
-        closed = true;
-        changed();
-        try {
-            return handle.close((int) Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos)));
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return false;
+        } else if (now - link.lastAnswer() > CHECK_INTERVAL && now - lastCheck > CHECK_INTERVAL) {
+            lastCheck = now;
+            Object unused = exists(path);
         }
     }
 
@@ -366,10 +159,11 @@ final class Session implements Watcher {
         final CompletableFuture<Reply> reply = new CompletableFuture<>();
         private final boolean write;
         final long at = ticker.getAsLong();
-        private final long connection = hosts.connection();
+        private final long connection = link.connection();
 
         Sent(boolean write) {
             this.write = write;
+            link.sending(at);
         }
 
         void answered(
@@ -381,36 +175,26 @@ final class Session implements Watcher {
             Reply answer = new Reply(
                     code,
                     at,
-                    hosts.connection() == connection ? connection : 0,
+                    link.connection() == connection ? connection : 0,
                     path,
                     stat,
                     children == null ? List.of() : children,
                     data == null ? "" : new String(data, StandardCharsets.UTF_8));
-            if (answer.is(Code.SESSIONEXPIRED) && !closed) {
-                // Said by the server, or by the library after it was said by the server.
-                expired = true;
-                changed();
+            if (write && answer.isFine()) {
+                lastWrite = ticker.getAsLong();
             }
-            if (answer.isAnswer()) {
-                long now = ticker.getAsLong();
-                lastAnswer = now;
-                boolean done = write && answer.isFine();
-                if (done) {
-                    lastWrite = now;
-                }
-                proof.answered(at, now, done);
-            }
+            link.completed(answer, write);
             reply.complete(answer);
         }
     }
 
     /** An ephemeral node with the next number. */
-    CompletableFuture<Reply> create(String prefix, byte[] data, List<ACL> rights) {
+    CompletableFuture<Reply> create(String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
                 prefix,
                 data,
-                rights,
+                rights.of(prefix),
                 CreateMode.EPHEMERAL_SEQUENTIAL,
                 (code, path, context, name, stat) -> sent.answered(code, name, stat, null, null),
                 null);
@@ -418,8 +202,8 @@ final class Session implements Watcher {
     }
 
     /** The same, and waits for the answer; see {@link #here}. */
-    Reply createHere(String prefix, byte[] data, List<ACL> rights) throws InterruptedException {
-        return here(stat -> handle.create(prefix, data, rights, CreateMode.EPHEMERAL_SEQUENTIAL, stat));
+    Reply createHere(String prefix, byte[] data) throws InterruptedException {
+        return here(stat -> handle.create(prefix, data, rights.of(prefix), CreateMode.EPHEMERAL_SEQUENTIAL, stat));
     }
 
     private interface Call {
@@ -440,17 +224,20 @@ final class Session implements Watcher {
             // Given up with its connection.
             Code code = e.code() == Code.REQUESTTIMEOUT ? Code.CONNECTIONLOSS : e.code();
             sent.answered(code.intValue(), null, null, null, null);
+        } catch (InterruptedException e) {
+            link.completed(Reply.lost(), true);
+            throw e;
         }
         return sent.reply.join();
     }
 
     /** The same, and the container for it, both or none. The answer has no {@link Stat}. */
-    CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data, List<ACL> rights) {
+    CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.multi(
                 List.of(
-                        Op.create(container, NOTHING, rights, CreateMode.CONTAINER),
-                        Op.create(prefix, data, rights, CreateMode.EPHEMERAL_SEQUENTIAL)),
+                        Op.create(container, NOTHING, rights.of(container), CreateMode.CONTAINER),
+                        Op.create(prefix, data, rights.of(prefix), CreateMode.EPHEMERAL_SEQUENTIAL)),
                 (code, path, context, results) -> {
                     String made = null;
                     if (code == Code.OK.intValue()
@@ -477,12 +264,12 @@ final class Session implements Watcher {
     }
 
     /** A node that stays. */
-    CompletableFuture<Reply> createRoot(String path, byte[] data, List<ACL> rights) {
+    CompletableFuture<Reply> createRoot(String path, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
                 path,
                 data,
-                rights,
+                rights.of(path),
                 CreateMode.PERSISTENT,
                 (code, asked, context, name, stat) -> sent.answered(code, name, stat, null, null),
                 null);

@@ -8,113 +8,162 @@ import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.apache.zookeeper.KeeperException.Code;
+import org.jspecify.annotations.Nullable;
 
-/** The client's ZooKeeper sessions, one per lease length, and bounded waits for their responses. Thread-safe. */
+/** The client's ZooKeeper sessions, and bounded waits for their responses. Thread-safe. */
 final class Sessions {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
+    /** Further lease lengths are rounded down, because servers limit the connections per host. */
+    private static final int EXACT_LENGTHS = 4;
+
+    private static final int MOST_CONNECTING = 3;
+    private static final long RECHECK = TimeUnit.MILLISECONDS.toNanos(20);
+
     private final ReentrantLock lock = new ReentrantLock();
 
-    /** The session for new claims, by lease. Guarded by {@link #lock}. */
-    private final Map<Long, Session> current = new HashMap<>();
-
-    /** Replaced sessions that still have claims. Guarded by {@link #lock}. */
-    private final List<Session> old = new ArrayList<>();
+    /** Oldest first. Guarded by {@link #lock}. */
+    private final List<Session> sessions = new ArrayList<>();
 
     private final AtomicBoolean toldOfLease = new AtomicBoolean();
     private volatile boolean closed;
     private final Settings settings;
     private final Connector connector;
+    private final int mostPathBytes;
 
     Sessions(Settings settings, Connector connector) {
         this.settings = settings;
         this.connector = connector;
+        mostPathBytes = connector.pathBytesPerSession();
     }
 
-    /** Returns a session that is proved for most of a lease. The caller must call {@link Session#removeUser}. */
-    Session sessionFor(long lease, Deadline limit) throws StoreFailure, InterruptedException {
+    /**
+     * Returns a session that is proved for most of a lease and has room for a path. The caller must call {@link
+     * Session#removeUser}.
+     */
+    Session sessionFor(long lease, int pathBytes, Deadline limit) throws StoreFailure, InterruptedException {
         while (true) {
-            Session session;
+            Session connecting;
             lock.lock();
             try {
                 requireOpen();
-                session = current.get(lease);
-                if (session != null && isStale(session)) {
-                    old.add(session);
-                    session = null;
+                Session ready = ready(lease, pathBytes);
+                if (ready == null) {
+                    ready = ready(length(lease), pathBytes);
                 }
-                if (session == null) {
-                    long asked = TimeUnit.NANOSECONDS.toMillis(lease * 2);
-                    int parts = (int) Math.max(1, Math.min(100, 2 * lease / Math.max(1, settings.callTimeout() / 2)));
-                    session = new Session(
-                            connector,
-                            lease,
-                            (int) Math.min(asked, Integer.MAX_VALUE),
-                            parts,
-                            settings.shortest() / 4,
-                            settings.context()::nanoTime);
-                    current.put(lease, session);
+                if (ready != null) {
+                    ready.addUser(pathBytes);
+                    warnIfShorter(lease, ready);
+                    return ready;
                 }
-                session.addUser();
-            } catch (IOException e) {
-                throw StoreFailure.temporary(
-                        String.valueOf(e.getMessage()), "see whether the address is right", false, e);
+                if (limit.isOver()) {
+                    throw StoreFailure.unavailable(
+                            "no session in time",
+                            "check that a majority of the servers runs and can be reached",
+                            false,
+                            null);
+                }
+                connecting = connecting(length(lease));
             } finally {
                 lock.unlock();
             }
-            boolean fine = false;
             try {
-                if (limit.get(session.opened()) && !session.isDead()) {
-                    if (session.grantedLease() < lease && toldOfLease.compareAndSet(false, true)) {
-                        LOG.log(
-                                Level.WARNING,
-                                settings.store() + ": leases of " + lease / 1_000_000 + " ms were asked for, and are "
-                                        + session.grantedLease() / 1_000_000
-                                        + " ms: the servers' longest session (maxSessionTimeout) is "
-                                        + session.timeout() / 1_000_000 + " ms, and must be twice the lease");
-                    }
-                    fine = true;
-                    return session;
-                }
-                if (session.isRefused()) {
+                if (!limit.part(RECHECK).get(connecting.link().opened())
+                        && connecting.link().isRefused()) {
                     throw Failures.answered(
                             Code.AUTHFAILED.intValue(), settings.paths().root());
                 }
             } catch (TimeoutException e) {
-                throw StoreFailure.unavailable(
-                        "no session in time",
-                        "check that a majority of the servers runs and can be reached",
-                        false,
-                        null);
-            } finally {
-                if (!fine) {
-                    session.removeUser();
-                }
-            }
-            if (limit.isOver()) {
-                throw StoreFailure.temporary("sessions end at once", "see the log of the servers", false, null);
+                // Another session may have opened meanwhile.
             }
         }
     }
 
+    private @Nullable Session ready(long lease, int pathBytes) {
+        for (Session session : sessions) {
+            if (isOpen(session)
+                    && !isStale(session)
+                    && (session.isUnused() || session.pathBytes() + pathBytes <= mostPathBytes)) {
+                long granted = session.grantedLease();
+                // A session that the servers have capped serves every longer lease.
+                if (lease == granted || (granted < session.lease() && lease > granted)) {
+                    return session;
+                }
+            }
+        }
+        return null;
+    }
+
+    /** The lease itself, or the shortest lease times a power of two if many lengths are in use. */
+    private long length(long lease) {
+        Set<Long> inUse = sessions.stream()
+                .filter(session -> !session.isUnused() || !isStale(session))
+                .map(Session::lease)
+                .collect(Collectors.toSet());
+        return inUse.size() < EXACT_LENGTHS || inUse.contains(lease)
+                ? lease
+                : settings.shortest() * Long.highestOneBit(lease / settings.shortest());
+    }
+
+    /** Starts another session, on the next server, if the last one is slow to open. */
+    private Session connecting(long lease) throws StoreFailure {
+        List<Session> pending = sessions.stream()
+                .filter(session -> session.lease() == lease && !isOpen(session) && !isStale(session))
+                .toList();
+        if (!pending.isEmpty()) {
+            Session last = pending.get(pending.size() - 1);
+            if (pending.size() == MOST_CONNECTING
+                    || settings.context().nanoTime() - last.link().made() < settings.callTimeout() / MOST_CONNECTING) {
+                return last;
+            }
+        }
+        try {
+            Session session = new Session(
+                    connector,
+                    lease,
+                    (int) TimeUnit.NANOSECONDS.toMillis(2 * lease),
+                    settings.shortest() / 4,
+                    settings.context());
+            sessions.add(session);
+            return session;
+        } catch (IOException e) {
+            throw StoreFailure.temporary(String.valueOf(e.getMessage()), "see whether the address is right", false, e);
+        }
+    }
+
+    private void warnIfShorter(long lease, Session session) {
+        if (session.grantedLease() < Math.min(lease, session.lease()) && toldOfLease.compareAndSet(false, true)) {
+            LOG.log(
+                    Level.WARNING,
+                    settings.store() + ": leases of " + lease / 1_000_000 + " ms were asked for, and are "
+                            + session.grantedLease() / 1_000_000
+                            + " ms: the servers' longest session (maxSessionTimeout) is "
+                            + session.proof().timeout() / 1_000_000 + " ms, and must be twice the lease");
+        }
+    }
+
+    private static boolean isOpen(Session session) {
+        return session.link().opened().getNow(false);
+    }
+
     private boolean isStale(Session session) {
-        if (session.isDead()) {
+        if (session.link().isDead()) {
             return true;
         }
         long now = settings.context().nanoTime();
         if (!session.proof().isOpened()) {
             // Give a connecting session time to open.
-            return now - session.made() > Math.max(session.lease(), 2 * settings.callTimeout());
+            return now - session.link().made() > 2 * settings.callTimeout();
         }
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
     }
@@ -125,7 +174,7 @@ final class Sessions {
         try {
             return until.get(reply);
         } catch (TimeoutException e) {
-            session.kick(asked);
+            session.link().kick(asked);
             throw Failures.silence("no answer in time");
         }
     }
@@ -147,7 +196,7 @@ final class Sessions {
             throw Failures.silence("no connection in time");
         }
         requireOpen();
-        session.awaitConnected(Math.min(left, 100_000_000));
+        session.link().awaitConnected(Math.min(left, 100_000_000));
     }
 
     void requireOpen() throws StoreFailure {
@@ -163,38 +212,39 @@ final class Sessions {
     int size() {
         lock.lock();
         try {
-            return current.size() + old.size();
+            return sessions.size();
         } finally {
             lock.unlock();
         }
     }
 
-    /** Checks on disconnected sessions, and closes those without claims. Does not wait. */
-    void closeUnused(long now) {
+    /** Checks on silent and disconnected sessions, and closes idle ones. Does not wait for a response. */
+    void tend(long now) {
         List<Session> done = new ArrayList<>();
+        List<Session> kept;
         lock.lock();
         try {
-            current.values().forEach(session -> session.askAgain(settings.callTimeout()));
-            old.forEach(session -> session.askAgain(settings.callTimeout()));
-            current.values().removeIf(session -> {
-                long idle = now - session.lastAnswer();
-                boolean unused = session.isUnused()
-                        && (session.isDead() || idle > Math.max(session.lease(), settings.callTimeout()));
-                if (unused) {
-                    done.add(session);
-                }
-                return unused;
-            });
-            old.removeIf(session -> session.isUnused() && done.add(session));
+            sessions.removeIf(
+                    session -> session.isUnused() && (isStale(session) || isIdle(session, now)) && done.add(session));
+            kept = List.copyOf(sessions);
         } finally {
             lock.unlock();
+        }
+        for (Session session : kept) {
+            session.link().leaveIfSilent(now);
+            session.link().askAgain(settings.callTimeout());
         }
         done.forEach(session -> closeElsewhere(session, settings.callTimeout()));
     }
 
+    private boolean isIdle(Session session, long now) {
+        return isOpen(session)
+                && now - session.link().lastAnswer() > Math.max(session.grantedLease(), settings.callTimeout());
+    }
+
     /** Closes on a new thread, because closing waits for the server. */
     static Thread closeElsewhere(Session session, long nanos) {
-        return Threads.start("mortise-zookeeper-close", () -> session.close(nanos));
+        return Threads.start("mortise-zookeeper-close", () -> session.link().close(nanos));
     }
 
     void close() {
@@ -205,10 +255,8 @@ final class Sessions {
                 return;
             }
             closed = true;
-            all.addAll(current.values());
-            all.addAll(old);
-            current.clear();
-            old.clear();
+            all.addAll(sessions);
+            sessions.clear();
         } finally {
             lock.unlock();
         }

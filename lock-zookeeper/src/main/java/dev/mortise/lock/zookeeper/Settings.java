@@ -5,9 +5,7 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
-import org.apache.zookeeper.data.ACL;
 
 /**
  * The configuration of one backend.
@@ -17,13 +15,8 @@ import org.apache.zookeeper.data.ACL;
  * @param here whether an uncontended acquire or release may use a blocking call, which saves a thread switch
  */
 record Settings(
-        String store,
-        StoredLayout paths,
-        List<ACL> rights,
-        BackendContext context,
-        long shortest,
-        long lastNumber,
-        boolean here) {
+        String store, StoredLayout paths, BackendContext context, long shortest, long lastNumber, boolean here) {
+
     static final Duration LONGEST_LEASE = Duration.ofDays(1);
 
     long callTimeout() {

@@ -26,7 +26,7 @@ import org.apache.zookeeper.data.Stat;
 
 /**
  * Locks in ZooKeeper. A claim is an ephemeral sequential node in the lock's container, named after its owner. The
- * first node holds the lock, and its {@code czxid} is the token.
+ * first node holds the lock, and its {@code czxid} is the claim's token.
  *
  * <p>This is the lock recipe from ZooKeeper's documentation, with four differences. The create and the listing are
  * pipelined. Only answered writes prove a session alive ({@link Proof}). Each claim expires independently of its
@@ -95,14 +95,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         Duration shortest = Probe.run(store, connector, chroot, shortestLease, context);
         boolean here = connector.givesUpWithin(context.callTimeout().toMillis());
         return new ZooKeeperBackend(
-                new Settings(
-                        store,
-                        new StoredLayout(chroot),
-                        connector.rights(),
-                        context,
-                        shortest.toNanos(),
-                        lastNumber,
-                        here),
+                new Settings(store, new StoredLayout(chroot), context, shortest.toNanos(), lastNumber, here),
                 connector);
     }
 
@@ -160,7 +153,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         String container = settings.paths().container(name);
         Deadline limit = Deadline.after(settings.callTimeout());
         try {
-            Session session = sessions.sessionFor(Math.max(settings.shortest(), TimeUnit.SECONDS.toNanos(10)), limit);
+            Session session =
+                    sessions.sessionFor(Math.max(settings.shortest(), TimeUnit.SECONDS.toNanos(10)), 1, limit);
             try {
                 while (true) {
                     CompletableFuture<Reply> sync = session.sync(container);
@@ -183,11 +177,11 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                         throw Failures.answered(node.code(), container);
                     }
                     if (!node.is(Code.NONODE)) {
-                        session.awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
+                        session.link().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
                     }
                 }
             } finally {
-                session.removeUser();
+                session.removeUser(1);
             }
         } catch (TimeoutException e) {
             throw settings.failed("look at", name, Failures.silence("no answer in time"));

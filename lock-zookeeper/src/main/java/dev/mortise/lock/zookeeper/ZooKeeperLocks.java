@@ -9,7 +9,6 @@ import java.util.Objects;
 import org.apache.curator.framework.AuthInfo;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.imps.CuratorFrameworkState;
-import org.apache.zookeeper.client.ZKClientConfig;
 
 /**
  * Locks in the ZooKeeper of the application's own Curator client.
@@ -18,13 +17,9 @@ import org.apache.zookeeper.client.ZKClientConfig;
  * LockClient locks = LockClient.builder(ZooKeeperLocks.over(curator)).build();
  * }</pre>
  *
- * <p>The client is asked for its servers, its namespace and its TLS; the locks live on sessions of their own, one for each length
- * of lease. A lease on the application's session would be as long as that session, would end with whatever ends it, and Curator
- * replaces a session that has ended by a new one without telling a lock. When Curator's list of servers changes, the sessions
- * stay, and know the new list from their next reconnection on.
- *
- * <p>Logins are not to be had from a Curator client, and are given here again. Nodes of a client with a login belong to that login
- * alone ({@code CREATOR_ALL}); the client's own {@code ACLProvider} is not asked.
+ * <p>Locks use the client's servers, chroot, namespace, logins, ACL provider, and TLS and SASL settings. They have
+ * sessions of their own, because the session timeout must match the lease, and Curator silently replaces an expired
+ * session. A changed server list applies from the next reconnection.
  *
  * <p>The client stays the caller's, and is not closed.
  */
@@ -35,7 +30,7 @@ public final class ZooKeeperLocks {
     private ZooKeeperLocks() {}
 
     /**
-     * Locks for the default lease of 30 seconds or longer ones, without a login.
+     * Locks for the default lease of 30 seconds or longer ones.
      *
      * @see #over(CuratorFramework, List, BackendContext)
      */
@@ -47,7 +42,8 @@ public final class ZooKeeperLocks {
      * Locks over the client's servers. Connects at once.
      *
      * @param client started; what it calls its namespace is the path below which the locks are
-     * @param logins as the client itself has them; empty for none
+     * @param logins empty for the client's own. Otherwise nodes belong to these logins, unless the client has an ACL
+     *     provider
      * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws IllegalArgumentException if the client was not started
      * @throws LockStoreException if the store cannot be used; says what to do
@@ -61,9 +57,9 @@ public final class ZooKeeperLocks {
         if (client.getState() != CuratorFrameworkState.STARTED) {
             throw new IllegalArgumentException("client must be started, and is " + client.getState());
         }
-        ZKClientConfig config;
+        CuratorSettings curator;
         try {
-            config = client.getZookeeperClient().getZooKeeper().getClientConfig();
+            curator = new CuratorSettings(client);
         } catch (Exception e) {
             throw new LockStoreException(
                     "ZooKeeper by the application's Curator client",
@@ -72,13 +68,10 @@ public final class ZooKeeperLocks {
                     false,
                     e);
         }
-        String namespace = client.getNamespace();
-        Connector connector =
-                new Connector(() -> client.getZookeeperClient().getCurrentConnectionString(), all, config);
         return ZooKeeperBackend.open(
                 "ZooKeeper by the application's Curator client",
-                connector,
-                namespace == null || namespace.isEmpty() ? "" : "/" + namespace,
+                curator.connector(all),
+                curator.path(),
                 ZooKeeperBackend.SHORTEST_LEASE,
                 context);
     }

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import org.apache.zookeeper.client.ZKClientConfig;
 import org.apache.zookeeper.common.PathUtils;
+import org.apache.zookeeper.data.ACL;
 
 /** Opens locks in ZooKeeper: {@code zookeeper://h1:2181,h2:2181,h3:2181/chroot}. Found by its scheme; not for users. */
 public final class ZooKeeperProvider implements BackendProvider {
@@ -27,6 +28,11 @@ public final class ZooKeeperProvider implements BackendProvider {
             "1s",
             "The shortest lease to offer, from 100ms to 60s; where the servers' shortest session is longer, it is that.");
 
+    private static final Option<String> ACL = Option.text(
+            "acl",
+            "",
+            "Who may use new nodes, as in sasl:one,sasl:two. By default the logged-in user, or else everyone.");
+
     /** For {@link java.util.ServiceLoader}. */
     public ZooKeeperProvider() {}
 
@@ -37,7 +43,7 @@ public final class ZooKeeperProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(TLS, TlsOptions.TRUST, TlsOptions.IDENTITY, SHORTEST);
+        return List.of(TLS, TlsOptions.TRUST, TlsOptions.IDENTITY, SHORTEST, ACL);
     }
 
     @Override
@@ -72,7 +78,7 @@ public final class ZooKeeperProvider implements BackendProvider {
                 .map(user -> List.of(new Connector.Login(
                         "digest", (user + ":" + uri.password().orElse("")).getBytes(StandardCharsets.UTF_8))))
                 .orElse(List.of());
-        Connector connector = new Connector(() -> hosts, logins, config);
+        Connector connector = new Connector(() -> hosts, logins, config, Rights.parse(uri.get(ACL), !logins.isEmpty()));
         return ZooKeeperBackend.open(uri.toString(), connector, chroot(uri.path()), shortest, context);
     }
 

@@ -257,4 +257,18 @@ class ProofTest extends VirtualTimeProperty {
         proof.answered(start + 130, start + 140, true);
         assertThat(proof.end()).isEqualTo(start + 1000);
     }
+
+    @Test
+    void shorterTimeoutWaitsForTheHoldersDeadline() {
+        Proof proof = new Proof(100, 1);
+        proof.opened(0, 40_000);
+        assertThat(proof.promise(0, 20_000)).isZero();
+        assertThat(proof.mayResume(19_999)).isFalse();
+        assertThat(proof.mayResume(20_000)).isTrue();
+        assertThat(proof.promise(10_000, 20_000))
+                .as("a renewal that was already answered")
+                .isZero();
+        proof.resumed(14_000, 6_000);
+        assertThat(proof.end()).isEqualTo(20_000);
+    }
 }

@@ -46,7 +46,7 @@ class SeededBugTest {
         public LockBackend connect(Duration callTimeout) {
             return ZooKeeperBackend.open(
                     "zookeeper://mistaken",
-                    new Connector(() -> followers, List.of(), new ZKClientConfig()) {
+                    new Connector(() -> followers, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
                         ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
                             return new Reads(hosts(), timeoutMillis, watcher, provider);
@@ -75,7 +75,7 @@ class SeededBugTest {
 
     /** Where a node is to be written, it is read, and its caller does not know. */
     private static final class Reads extends ZooKeeper {
-        Reads(String hosts, int timeoutMillis, Watcher watcher, Connector.Hosts provider) throws IOException {
+        Reads(String hosts, int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
         }
 

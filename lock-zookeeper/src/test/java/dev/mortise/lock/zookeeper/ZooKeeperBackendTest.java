@@ -439,7 +439,7 @@ class ZooKeeperBackendTest {
         String b = name();
         try (ZooKeeperBackend backend = ZooKeeperBackend.open(
                 "small",
-                new Connector(quiet.server::connectString, List.of(), new ZKClientConfig()),
+                new Connector(quiet.server::connectString, List.of(), new ZKClientConfig(), Rights.parse("", false)),
                 "",
                 Duration.ofMillis(500),
                 BackendContext.of(System::nanoTime, CALL_TIMEOUT),
@@ -513,7 +513,7 @@ class ZooKeeperBackendTest {
     private static ZooKeeperBackend troubled(Supplier<Trouble> trouble) {
         return ZooKeeperBackend.open(
                 "troubled",
-                new Connector(quiet.server::connectString, List.of(), new ZKClientConfig()) {
+                new Connector(quiet.server::connectString, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                     @Override
                     ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
                         return new Troubled(hosts(), timeoutMillis, watcher, provider, trouble);
@@ -527,7 +527,7 @@ class ZooKeeperBackendTest {
     private static final class Troubled extends ZooKeeper {
         private final Supplier<Trouble> trouble;
 
-        Troubled(String hosts, int timeoutMillis, Watcher watcher, Connector.Hosts provider, Supplier<Trouble> trouble)
+        Troubled(String hosts, int timeoutMillis, Watcher watcher, Hosts provider, Supplier<Trouble> trouble)
                 throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
             this.trouble = trouble;

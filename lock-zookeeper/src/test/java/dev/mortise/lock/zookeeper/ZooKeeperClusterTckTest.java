@@ -13,6 +13,6 @@ class ZooKeeperClusterTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.5");
+        return Set.of();
     }
 }

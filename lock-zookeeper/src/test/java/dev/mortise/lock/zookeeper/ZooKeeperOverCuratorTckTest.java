@@ -24,7 +24,7 @@ class ZooKeeperOverCuratorTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.5");
+        return Set.of();
     }
 
     private static LockBackend connect(ZooKeeperStore store, BackendContext context, Consumer<Runnable> onClose) {

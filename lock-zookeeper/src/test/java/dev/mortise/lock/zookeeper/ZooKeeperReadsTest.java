@@ -78,7 +78,8 @@ class ZooKeeperReadsTest {
             }
             backend = ZooKeeperBackend.open(
                     "told",
-                    new Connector(() -> "127.0.0.1:" + way.port(), List.of(), new ZKClientConfig()) {
+                    new Connector(
+                            () -> "127.0.0.1:" + way.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
                         ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
                             return new Told(hosts(), timeoutMillis, watcher, provider, requests);
@@ -151,7 +152,7 @@ class ZooKeeperReadsTest {
         private final List<String> requests;
         private final AtomicInteger making = new AtomicInteger();
 
-        Told(String hosts, int timeoutMillis, Watcher watcher, Connector.Hosts provider, List<String> requests)
+        Told(String hosts, int timeoutMillis, Watcher watcher, Hosts provider, List<String> requests)
                 throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
             this.requests = requests;

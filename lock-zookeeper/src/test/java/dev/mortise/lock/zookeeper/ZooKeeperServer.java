@@ -64,7 +64,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         this.alone = alone;
         this.environment = Map.copyOf(environment);
         this.port = port;
-        this.settings = List.copyOf(settings);
+        this.settings = new ArrayList<>(settings);
     }
 
     /**
@@ -73,6 +73,11 @@ public final class ZooKeeperServer implements AutoCloseable {
      */
     public void start() {
         process.start(this::command, () -> !alone || !role().isEmpty());
+    }
+
+    /** Overrides a setting from the next start on. */
+    void configure(String setting) {
+        settings.add(setting);
     }
 
     private ProcessBuilder command(int attempt) throws IOException {

@@ -1,0 +1,331 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.spi.BackendContext;
+import java.io.IOException;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.net.InetSocketAddress;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongSupplier;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.WatchedEvent;
+import org.apache.zookeeper.Watcher;
+import org.apache.zookeeper.ZooKeeper;
+
+/**
+ * The ZooKeeper handle of one {@link Session} and the state of its connection: opening, resuming, leaving a silent
+ * server, and the end. Thread-safe.
+ */
+final class Link implements Watcher, Hosts.Listener {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
+
+    private static final AtomicLong CONNECTIONS = new AtomicLong();
+
+    /** A reconnection takes up to a second, so a shorter silence is not worth one. */
+    private static final long SHORTEST_SILENCE = TimeUnit.MILLISECONDS.toNanos(750);
+
+    private final Connector connector;
+    private final LongSupplier ticker;
+    private final long callTimeout;
+    private final int askedMillis;
+    private final Proof proof;
+    private final ZooKeeper handle;
+    private final long made;
+
+    /** The handle's threads call back before its constructor has returned. */
+    private final CompletableFuture<ZooKeeper> built = new CompletableFuture<>();
+
+    private final CompletableFuture<Boolean> open = new CompletableFuture<>();
+    private volatile CompletableFuture<Void> change = new CompletableFuture<>();
+    private volatile boolean connected;
+    private volatile boolean expired;
+    private volatile boolean refused;
+    private volatile boolean closed;
+    private volatile long connection;
+    private volatile long attemptBegun;
+    private volatile long lastAnswer;
+    private volatile long lastKick;
+
+    /** Whether a request was sent since the last one ended, and when the wait for it began. */
+    private volatile boolean waiting;
+
+    private volatile long waitingSince;
+
+    /** When the connection was lost, or when {@link #askAgain} last ran. */
+    private volatile long lostAt;
+
+    private volatile long disconnectedAt;
+
+    /**
+     * Starts connecting; see {@link #opened}.
+     *
+     * @param tau see {@link Proof}
+     */
+    Link(Connector connector, int askedMillis, long tau, BackendContext context) throws IOException {
+        this.connector = connector;
+        this.askedMillis = askedMillis;
+        ticker = context::nanoTime;
+        callTimeout = context.callTimeout().toNanos();
+        made = ticker.getAsLong();
+        lastAnswer = made;
+        lastKick = made;
+        lostAt = made;
+        disconnectedAt = made;
+        proof = new Proof(tau, Math.max(1, tau / 16));
+        handle = connector.connect(askedMillis, this, connector.provider(this));
+        built.complete(handle);
+    }
+
+    ZooKeeper handle() {
+        return handle;
+    }
+
+    /** An attempt gets half of the call timeout, whatever the session timeout is. */
+    @Override
+    public int attemptsPerTimeout() {
+        int granted = built.isDone() ? handle.getSessionTimeout() : 0;
+        long millis = granted > 0 ? granted : askedMillis;
+        return (int) (millis / Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout / 2)));
+    }
+
+    @Override
+    public boolean connecting(InetSocketAddress server) {
+        if (connected) {
+            lostAt = ticker.getAsLong();
+            disconnectedAt = lostAt;
+            connected = false;
+        }
+        boolean allowed = !proof.isOpened() || mayResumeOn(server);
+        attemptBegun = ticker.getAsLong();
+        return allowed;
+    }
+
+    /** A server with a lower {@code maxSessionTimeout} would end the session before a holder's deadline. */
+    private boolean mayResumeOn(InetSocketAddress server) {
+        if (proof.mayResume(ticker.getAsLong())) {
+            return true;
+        }
+        try {
+            int granted = connector.grantedTimeout(
+                    server, askedMillis, Deadline.after(Math.min(callTimeout / 2, proof.timeout() / 3)));
+            return proof.mayResume(ticker.getAsLong() + TimeUnit.MILLISECONDS.toNanos(granted));
+        } catch (IOException | InterruptedException e) {
+            LOG.log(Level.DEBUG, "cannot read the session limit of " + server, e);
+            return false;
+        }
+    }
+
+    @Override
+    public void connected() {
+        long timeout = TimeUnit.MILLISECONDS.toNanos(built.join().getSessionTimeout());
+        if (proof.isOpened()) {
+            proof.resumed(attemptBegun, timeout);
+        } else {
+            proof.opened(attemptBegun, timeout);
+        }
+        connection = CONNECTIONS.incrementAndGet();
+        waitingSince = ticker.getAsLong();
+        connected = true;
+        changed();
+    }
+
+    @Override
+    public void process(WatchedEvent event) {
+        if (event.getType() != Event.EventType.None) {
+            return;
+        }
+        ZooKeeper.States state = built.join().getState();
+        switch (event.getState()) {
+            case SyncConnected -> open.complete(true);
+            case SaslAuthenticated -> connector.rights().saslAuthenticated();
+            // After a JAAS error the client reports this too, but goes on without SASL.
+            case AuthFailed -> refused = state == ZooKeeper.States.AUTH_FAILED;
+            case Expired -> expired = true;
+            case Closed -> closed = true;
+            // The host provider tracks the connection, and our handles accept no read-only server.
+            default -> {}
+        }
+        if (isDead()) {
+            open.complete(false);
+        }
+        changed();
+    }
+
+    /** Identifies the current or last connection; 0 before the first. */
+    long connection() {
+        return connection;
+    }
+
+    void sending(long now) {
+        if (!waiting) {
+            waitingSince = now;
+            waiting = true;
+        }
+    }
+
+    void completed(Session.Reply reply, boolean write) {
+        waiting = false;
+        if (reply.is(Code.SESSIONEXPIRED) && !closed) {
+            expired = true;
+            changed();
+        }
+        if (reply.isAnswer()) {
+            long now = ticker.getAsLong();
+            lastAnswer = now;
+            proof.answered(reply.sent(), now, write && reply.isFine());
+        }
+    }
+
+    /**
+     * Leaves a silent connection early enough for the call to finish over the next one. If that happened lately, the
+     * servers may merely be slow, and get the whole call timeout.
+     */
+    void leaveIfSilent(long now) {
+        boolean lately = lastKick != made && now - lastKick < 10 * callTimeout;
+        long silence = Math.max(SHORTEST_SILENCE, lately ? callTimeout : callTimeout / 4);
+        long since = waitingSince;
+        if (connected && waiting && now - since > silence && now - lastAnswer > silence) {
+            kick(now - silence);
+        }
+    }
+
+    /** Drops the connection if it has given no response since then. */
+    void kick(long since) {
+        if (isDead() || lastAnswer - since > 0 || lastKick - since > 0) {
+            return;
+        }
+        lastKick = ticker.getAsLong();
+        try {
+            handle.updateServerList(connector.hosts());
+            // The send thread notices the closed socket only when a request wakes it.
+            handle.exists("/", false, (code, path, context, stat) -> {}, null);
+        } catch (IOException | RuntimeException e) {
+            LOG.log(Level.DEBUG, "cannot drop a silent connection", e);
+        }
+    }
+
+    /**
+     * Checks over a second handle whether a session that has been disconnected for so long still exists. Servers that
+     * lost their data silently refuse the first handle, because it has seen a larger zxid. Does not wait.
+     */
+    void askAgain(long lostFor) {
+        if (connected || isDead() || !proof.isOpened() || ticker.getAsLong() - lostAt < lostFor) {
+            return;
+        }
+        // Where they know it this counts as a sign of life to them: not again before it can have ended.
+        lostAt = ticker.getAsLong() + proof.timeout();
+        Threads.start("mortise-zookeeper-ask", () -> ask(lostFor));
+    }
+
+    private void ask(long nanos) {
+        CompletableFuture<Event.KeeperState> said = new CompletableFuture<>();
+        Connector.Again again;
+        try {
+            again = connector.again(
+                    handle,
+                    event -> {
+                        if (event.getState() == Event.KeeperState.SyncConnected
+                                || event.getState() == Event.KeeperState.Expired) {
+                            said.complete(event.getState());
+                        }
+                    },
+                    this::mayResumeOn);
+        } catch (IOException e) {
+            LOG.log(Level.DEBUG, "no second way to a session", e);
+            return;
+        }
+        try {
+            if (said.get(nanos, TimeUnit.NANOSECONDS) == Event.KeeperState.Expired) {
+                expired = true;
+                changed();
+            }
+        } catch (TimeoutException e) {
+            // Nobody is there to be asked; again in a while.
+            lostAt = ticker.getAsLong();
+        } catch (InterruptedException | ExecutionException e) {
+            LOG.log(Level.DEBUG, "asking for a session", e);
+        } finally {
+            again.leave();
+        }
+    }
+
+    private void changed() {
+        CompletableFuture<Void> was = change;
+        change = new CompletableFuture<>();
+        was.complete(null);
+    }
+
+    /** Completes with whether the session was established. */
+    CompletableFuture<Boolean> opened() {
+        return open;
+    }
+
+    /** The session id, which owns its nodes. */
+    long id() {
+        return handle.getSessionId();
+    }
+
+    Proof proof() {
+        return proof;
+    }
+
+    boolean isExpired() {
+        return expired;
+    }
+
+    boolean isRefused() {
+        return refused;
+    }
+
+    boolean isDead() {
+        return expired || refused || closed;
+    }
+
+    long lastAnswer() {
+        return lastAnswer;
+    }
+
+    /** Nanoseconds since an open session lost its connection; zero while it is connected. */
+    long disconnectedFor() {
+        return connected ? 0 : ticker.getAsLong() - disconnectedAt;
+    }
+
+    long made() {
+        return made;
+    }
+
+    /** Waits at most this long for a connection or a change of state. */
+    void awaitConnected(long nanos) throws InterruptedException {
+        CompletableFuture<Void> next = change;
+        if (connected || isDead()) {
+            // A request that failed a moment ago may have failed with a connection that is there no more.
+            TimeUnit.NANOSECONDS.sleep(Math.min(nanos, 1_000_000));
+            return;
+        }
+        try {
+            next.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
+        } catch (TimeoutException e) {
+            // Then its caller gives up.
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** Ends the session, and with it every node that it made. Waits for the server at most so long. */
+    boolean close(long nanos) {
+        closed = true;
+        changed();
+        try {
+            return handle.close((int) Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos)));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+    }
+}

@@ -1,0 +1,128 @@
+package dev.mortise.lock.zookeeper;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.TcpProxy;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import org.apache.zookeeper.ZooKeeper;
+import org.junit.jupiter.api.Test;
+
+/** Sessions under the limits that servers set. */
+class SessionLimitsTest {
+    private static ZooKeeperBackend connect(String hosts) {
+        return ZooKeeperStore.connect(hosts, Duration.ofSeconds(3), Map.of());
+    }
+
+    private static Grant grant(LockBackend backend, String name, Duration lease) throws InterruptedException {
+        return backend.acquire(Holds.claim(name, lease), Duration.ZERO).grant().orElseThrow();
+    }
+
+    @Test
+    @Slow("rule 8.1")
+    void newClientsWithALongLeaseAvoidAHungFollower() throws Exception {
+        try (ZooKeeperCluster cluster = new ZooKeeperCluster(3)) {
+            cluster.server((cluster.leader() + 1) % 3).signal("STOP");
+            for (int i = 0; i < 24; i++) {
+                try (LockBackend backend = connect(cluster.connectString())) {
+                    assertThat(backend.release(grant(backend, "name", Duration.ofMinutes(10))
+                                    .claim()))
+                            .isTrue();
+                }
+            }
+        }
+    }
+
+    @Test
+    void manyLeaseLengthsShareFewSessions() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer("maxClientCnxns=10", "maxSessionTimeout=40000");
+                LockBackend backend = connect(server.connectString())) {
+            for (int i = 0; i < 200; i++) {
+                Duration asked = Duration.ofMillis(10_000 + 10L * i * i);
+                Duration possible = Collections.min(List.of(asked, Duration.ofSeconds(20)));
+                assertThat(grant(backend, "name-" + i, asked).lease()).isBetween(possible.dividedBy(2), possible);
+            }
+        }
+    }
+
+    /** The cut follows the first resumption at once, so no renewal can tell the holder of the shorter session. */
+    @Test
+    void loweredSessionTimeoutCausesNoSecondHolder() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer("maxSessionTimeout=30000");
+                TcpProxy proxy = new TcpProxy(server.port());
+                LockBackend holder = connect("127.0.0.1:" + proxy.port())) {
+            Grant held = grant(holder, "name", Duration.ofSeconds(15));
+            server.stop();
+            server.configure("maxSessionTimeout=2000");
+            server.start();
+            await().atMost(Duration.ofSeconds(40))
+                    .until(() ->
+                            !server.metrics().get("connection_revalidate_count").equals("0"));
+            proxy.refuse(true);
+            proxy.cut();
+            try (LockBackend rival = connect(server.connectString())) {
+                assertThat(rival.acquire(Holds.claim("name", Duration.ofSeconds(1)), Duration.ofMinutes(1))
+                                .grant())
+                        .isPresent();
+                assertThat(System.nanoTime() - Holds.deadline(held)).isPositive();
+            }
+        }
+    }
+
+    @Test
+    @Slow("loweredSessionTimeoutCausesNoSecondHolder")
+    void holderKeepsItsLockWithTheLoweredTimeout() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer("maxSessionTimeout=40000");
+                LockClient client = LockClient.connect("zookeeper://" + server.connectString())) {
+            Lease lease = client.lock("name").acquire();
+            server.stop();
+            server.configure("maxSessionTimeout=6000");
+            server.start();
+            await().during(Duration.ofSeconds(22))
+                    .atMost(Duration.ofSeconds(30))
+                    .until(lease::isHeld);
+            assertThat(lease.remaining()).isLessThan(Duration.ofSeconds(3));
+        }
+    }
+
+    /** The end of a session is logged as one record with all its paths, and a server cannot read records over 2 MB. */
+    @Test
+    @Slow("a load test")
+    void serverRestartsAfterSessionsWithMegabytesOfPaths() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer()) {
+            try (LockBackend backend = connect(server.connectString())) {
+                for (int i = 0; i < 1600; i++) {
+                    grant(backend, i + "\u20ac".repeat(168), Duration.ofSeconds(30));
+                }
+            }
+            await().until(() -> server.metrics().get("ephemerals_count").equals("0"));
+            server.kill();
+            server.start();
+            try (LockBackend backend = connect(server.connectString())) {
+                assertThat(grant(backend, "name", Duration.ofSeconds(30)).token())
+                        .isGreaterThan(1600);
+            }
+        }
+    }
+
+    @Test
+    void tokenOfAFirstTurnIsFourTimesTheCzxid() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer();
+                ZooKeeper eye = Eye.open(server.connectString());
+                LockClient client = LockClient.connect("zookeeper://" + server.connectString());
+                Lease lease = client.lock("name").acquire()) {
+            String node =
+                    "/mortise/name/" + eye.getChildren("/mortise/name", false).get(0);
+            assertThat(lease.token()).isEqualTo(4 * eye.exists(node, false).getCzxid());
+        }
+    }
+}
