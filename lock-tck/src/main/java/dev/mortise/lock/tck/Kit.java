@@ -105,7 +105,7 @@ final class Kit implements AutoCloseable {
         if (FaultRules.has(rule)) {
             return judgeByFaults(rule);
         }
-        if (Unanswered.has(rule)) {
+        if (Unanswered.has(rule) && !isTriedByScenarios(rule)) {
             return judgeUnanswered(rule);
         }
         int tried = 0;
@@ -132,6 +132,15 @@ final class Kit implements AutoCloseable {
             }
         }
         return tried == 0 ? RuleResult.skipped(rule, unseen(rule)) : RuleResult.passed(rule, tried);
+    }
+
+    /** Scenarios lose single responses, which tests rule 7.6 only if the backend does not resend. */
+    private boolean isTriedByScenarios(Rule rule) throws Exception {
+        if (rule != Rule.R7_6) {
+            return false;
+        }
+        runner.playAll();
+        return settings.replay() != null || findings.tries(rule) > 0 || findings.failure(rule) != null;
     }
 
     /** After the safety rules, so that their verdicts do not depend on this chapter. */

@@ -29,12 +29,13 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Chapter 7 from 7.7 on: calls whose answers are lost, connections that break in the middle of one, and hand-overs. */
+/** Chapter 7 from 7.6 on: calls whose answers are lost, connections that break in the middle of one, and hand-overs. */
 final class Unanswered {
     /** So often is it tried to lose an answer: one may be asked for again by the driver, or another's is lost. */
     private static final int TRIES = 6;
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
+            Rule.R7_6, Unanswered::acquisition,
             Rule.R7_7, Unanswered::renewal,
             Rule.R7_8, Unanswered::release,
             Rule.R7_9, Unanswered::adoption,
@@ -98,7 +99,7 @@ final class Unanswered {
         if (store.faults().isEmpty()) {
             return "this test setup cannot drop responses";
         }
-        return rule == Rule.R7_11
+        return rule == Rule.R7_6 || rule == Rule.R7_11
                 ? "no call was left without an answer: the client asks again by itself"
                 : "no answer was lost in " + TRIES + " tries of Faults.loseReply()";
     }
@@ -142,6 +143,22 @@ final class Unanswered {
     }
 
     // ----------------------------------------------------------------------------------------------------- answers
+
+    /** For backends that recover from one lost response: drops every response until the acquire fails. */
+    private void acquisition() throws Exception {
+        if (!canLoseAll()) {
+            return;
+        }
+        Recorder.Client client = impatient();
+        Claim claim = claim("a", longLease());
+        if (losesAll(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
+            tries++;
+            untilAcknowledged(client, claim);
+            // A minority of servers may get the release only after a reconnection.
+            long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
+            untilGranted("a", soon, "after an acquire without a response was released");
+        }
+    }
 
     private void renewal() throws Exception {
         for (int i = 0; i < TRIES && tries < 2; i++) {
