@@ -111,13 +111,24 @@ final class Link implements Watcher, Hosts.Listener {
         if (proof.mayResume(ticker.getAsLong())) {
             return true;
         }
+        long granted = grantedTimeout(server);
+        return granted > 0 && proof.mayResume(ticker.getAsLong() + granted);
+    }
+
+    /** The same for the second handle of {@link #askAgain}, which must not take over a connected session. */
+    private boolean mayAskOn(InetSocketAddress server) {
+        long granted = connected ? 0 : grantedTimeout(server);
+        return granted > 0 && !connected && proof.mayShorten(ticker.getAsLong(), granted);
+    }
+
+    /** In nanoseconds; zero if the server does not respond. */
+    private long grantedTimeout(InetSocketAddress server) {
         try {
-            int granted = connector.grantedTimeout(
-                    server, askedMillis, Deadline.after(Math.min(callTimeout / 2, proof.timeout() / 3)));
-            return proof.mayResume(ticker.getAsLong() + TimeUnit.MILLISECONDS.toNanos(granted));
+            Deadline limit = Deadline.after(Math.min(callTimeout / 2, proof.timeout() / 3));
+            return TimeUnit.MILLISECONDS.toNanos(connector.grantedTimeout(server, askedMillis, limit));
         } catch (IOException | InterruptedException e) {
             LOG.log(Level.DEBUG, "cannot read the session limit of " + server, e);
-            return false;
+            return 0;
         }
     }
 
@@ -218,7 +229,7 @@ final class Link implements Watcher, Hosts.Listener {
         if (connected || isDead() || !proof.isOpened() || ticker.getAsLong() - lostAt < lostFor) {
             return;
         }
-        // Where they know it this counts as a sign of life to them: not again before it can have ended.
+        // The check renews a live session, so the next one waits until it can have expired.
         lostAt = ticker.getAsLong() + proof.timeout();
         Threads.start("mortise-zookeeper-ask", () -> ask(lostFor));
     }
@@ -235,9 +246,9 @@ final class Link implements Watcher, Hosts.Listener {
                             said.complete(event.getState());
                         }
                     },
-                    this::mayResumeOn);
+                    this::mayAskOn);
         } catch (IOException e) {
-            LOG.log(Level.DEBUG, "no second way to a session", e);
+            LOG.log(Level.DEBUG, "cannot open a second handle", e);
             return;
         }
         try {
@@ -246,10 +257,10 @@ final class Link implements Watcher, Hosts.Listener {
                 changed();
             }
         } catch (TimeoutException e) {
-            // Nobody is there to be asked; again in a while.
+            // No server responded; retry later.
             lostAt = ticker.getAsLong();
         } catch (InterruptedException | ExecutionException e) {
-            LOG.log(Level.DEBUG, "asking for a session", e);
+            LOG.log(Level.DEBUG, "the session check failed", e);
         } finally {
             again.leave();
         }
@@ -304,20 +315,20 @@ final class Link implements Watcher, Hosts.Listener {
     void awaitConnected(long nanos) throws InterruptedException {
         CompletableFuture<Void> next = change;
         if (connected || isDead()) {
-            // A request that failed a moment ago may have failed with a connection that is there no more.
+            // The state can lag behind a failed request; do not let the caller spin.
             TimeUnit.NANOSECONDS.sleep(Math.min(nanos, 1_000_000));
             return;
         }
         try {
             next.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            // Then its caller gives up.
+            // The caller checks its own deadline.
         } catch (ExecutionException e) {
             throw new IllegalStateException(e);
         }
     }
 
-    /** Ends the session, and with it every node that it made. Waits for the server at most so long. */
+    /** Ends the session, which deletes its nodes. Waits at most this long for the server. */
     boolean close(long nanos) {
         closed = true;
         changed();

@@ -90,6 +90,20 @@ final class Proof {
         return true;
     }
 
+    /**
+     * Call before a second handle resumes the session. That handle never reports back, so the timeout is lowered at once.
+     *
+     * @return false if a holder relies on the session for longer than this timeout
+     */
+    synchronized boolean mayShorten(long now, long newTimeout) {
+        if (promised - (now + newTimeout) > 0) {
+            return false;
+        }
+        timeout = Math.min(timeout, newTimeout);
+        end = Nanos.earlier(end, now + timeout);
+        return true;
+    }
+
     /** The session was resumed over a connection begun at this time or later. */
     synchronized void resumed(long begun, long newTimeout) {
         timeout = Math.min(timeout, newTimeout);

@@ -58,7 +58,10 @@ final class Sessions {
             try {
                 requireOpen();
                 Session ready = ready(lease, pathBytes);
+                List<Session> pending = List.of();
                 if (ready == null) {
+                    // In this order, a session that opens meanwhile is pending or ready.
+                    pending = pending(length(lease));
                     ready = ready(length(lease), pathBytes);
                 }
                 if (ready != null) {
@@ -73,7 +76,7 @@ final class Sessions {
                             false,
                             null);
                 }
-                connecting = connecting(length(lease));
+                connecting = connecting(length(lease), pending);
             } finally {
                 lock.unlock();
             }
@@ -115,11 +118,14 @@ final class Sessions {
                 : settings.shortest() * Long.highestOneBit(lease / settings.shortest());
     }
 
-    /** Starts another session, on the next server, if the last one is slow to open. */
-    private Session connecting(long lease) throws StoreFailure {
-        List<Session> pending = sessions.stream()
+    private List<Session> pending(long lease) {
+        return sessions.stream()
                 .filter(session -> session.lease() == lease && !isOpen(session) && !isStale(session))
                 .toList();
+    }
+
+    /** Starts another session, on the next server, if the last one is slow to open. */
+    private Session connecting(long lease, List<Session> pending) throws StoreFailure {
         if (!pending.isEmpty()) {
             Session last = pending.get(pending.size() - 1);
             if (pending.size() == MOST_CONNECTING

@@ -271,4 +271,19 @@ class ProofTest extends VirtualTimeProperty {
         proof.resumed(14_000, 6_000);
         assertThat(proof.end()).isEqualTo(20_000);
     }
+
+    @Test
+    void secondHandleLowersTheTimeoutButDoesNotStopRenewals() {
+        Proof proof = new Proof(100, 1);
+        proof.opened(0, 40_000);
+        proof.promise(0, 20_000);
+        assertThat(proof.mayShorten(13_999, 6_000)).isFalse();
+        assertThat(proof.mayShorten(14_000, 6_000)).isTrue();
+        assertThat(proof.end()).isEqualTo(20_000);
+        proof.answered(19_000, 19_010, true);
+        proof.answered(19_110, 19_120, true);
+        proof.answered(19_130, 19_140, true);
+        assertThat(proof.promise(19_130, 3_000)).isEqualTo(19_130);
+        assertThat(proof.end()).isEqualTo(25_000);
+    }
 }
