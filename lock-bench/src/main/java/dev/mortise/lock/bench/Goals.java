@@ -106,11 +106,11 @@ final class Goals {
                         JETCD_LOCK_KEPT)
                 .atLeast(2.5);
         all.value(
-                        "lock-etcd (e): at most 100 messages a second for 1,000 leases, beside 1 read in 100",
+                        "lock-etcd (e): at most 5 keep-alives a second for 1,000 leases",
                         IDLE,
                         MORTISE_ETCD,
                         round -> round.commands().getOrDefault("LeaseKeepAlive", 0.0))
-                .atMost(100);
+                .atMost(5);
         all.ratio(
                         "lock-zookeeper (a): at least 85 % of the speed of a bare create and delete",
                         ALONE, P50, BARE_NODE, MORTISE_ZOOKEEPER)

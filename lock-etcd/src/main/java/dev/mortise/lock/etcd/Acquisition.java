@@ -16,6 +16,8 @@ final class Acquisition {
     /** The retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(20);
 
+    private static final Duration QUARANTINE_CHECK = Duration.ofMillis(250);
+
     private final LineWatches lines;
     private final Settings settings;
     private final Wire wire;
@@ -40,6 +42,13 @@ final class Acquisition {
         Deadline whole = end.plus(settings.budget().toNanos());
         try {
             while (!whole.isOver()) {
+                if (isQuarantined(claim, settings.step(whole))) {
+                    if (end.isOver()) {
+                        return Attempt.held(PAUSE, claim.lease());
+                    }
+                    end.pause(QUARANTINE_CHECK.toNanos());
+                    continue;
+                }
                 Attempt attempt = attempt(stateOf(claim, settings.step(whole)), end, whole);
                 if (attempt != null) {
                     return attempt;
@@ -51,6 +60,14 @@ final class Acquisition {
                     .orEffect(e.mayHaveTakenEffect() || claims.get(claim) != null)
                     .toException(wire.shown(), "acquire " + settings.keys(claim.name()));
         }
+    }
+
+    /** An owner that was granted the lock and lost its key cannot rejoin, because that would replace its marker. */
+    private boolean isQuarantined(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
+        ClaimState earlier = claims.get(claim);
+        return earlier != null
+                && earlier.needsMarker(settings.now())
+                && !wire.read(Ops.key(earlier.marker()), limit).isEmpty();
     }
 
     private ClaimState stateOf(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
@@ -80,6 +97,9 @@ final class Acquisition {
             Attempt granted = view != null && view.isFirst() ? entry.grant(settings.step(whole)) : null;
             if (granted != null) {
                 return granted;
+            }
+            if ((view == null || view.isFirst()) && state.markRevoked()) {
+                return null;
             }
             claims.remove(state, settings.step(whole));
             return view == null || view.isFirst() ? null : held(view);

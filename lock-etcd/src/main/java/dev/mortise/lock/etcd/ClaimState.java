@@ -180,13 +180,15 @@ final class ClaimState {
         return expireIfDue(now) && !acquiring && releases == 0;
     }
 
-    /** A renewal found the key gone. The marker stays until the holder's deadline. */
-    synchronized void markRevoked() {
-        revoked = true;
+    /** Records that the key is gone. Returns whether the claim had been granted. */
+    synchronized boolean markRevoked() {
+        revoked = granted;
+        return revoked;
     }
 
-    synchronized boolean isRevoked() {
-        return revoked;
+    /** Whether the key is gone while its holder may still work, so that only the marker keeps others out. */
+    synchronized boolean needsMarker(long now) {
+        return revoked && !expireIfDue(now);
     }
 
     synchronized long revisionBound() {

@@ -41,8 +41,11 @@ final class Release {
             if (state == null) {
                 return delete(keys, claim, null, false, limit);
             }
-            if (state.isRevoked() && !state.expireIfDue(settings.now()) && !claims.isClosed()) {
+            if (state.needsMarker(settings.now())) {
                 // The engine releases a lost lease at once, but the holder may work until its deadline.
+                if (claims.isClosed()) {
+                    throw StoreFailure.closed();
+                }
                 return false;
             }
             state.beginRelease();

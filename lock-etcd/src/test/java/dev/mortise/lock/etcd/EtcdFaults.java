@@ -109,16 +109,6 @@ class EtcdFaults implements Faults {
         return all;
     }
 
-    /** The same faults, of which the kit is to cause this one. */
-    Faults only(Fault fault) {
-        return new EtcdFaults(servers, cluster, networks, doors, clocks) {
-            @Override
-            public Set<Fault> possible() {
-                return Set.of(fault);
-            }
-        };
-    }
-
     @Override
     public Map<StoreEvent, String> impossible() {
         Map<StoreEvent, String> all = new HashMap<>();

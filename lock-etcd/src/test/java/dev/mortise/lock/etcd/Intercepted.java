@@ -14,6 +14,7 @@ import java.util.function.UnaryOperator;
 final class Intercepted {
     volatile Function<TxnRequest, CompletableFuture<Result>> onTxn;
     volatile UnaryOperator<Ttl> onKeepAlive = response -> response;
+    volatile Runnable beforeClose = () -> {};
     final Transport real;
     final EtcdBackend backend;
 
@@ -28,6 +29,10 @@ final class Intercepted {
                 (self, method, arguments) -> switch (method.getName()) {
                     case "txn" -> onTxn.apply((TxnRequest) arguments[0]);
                     case "keepAlive" -> real.keepAlive((Long) arguments[0]).thenApply(onKeepAlive);
+                    case "close" -> {
+                        beforeClose.run();
+                        yield method.invoke(real, arguments);
+                    }
                     default -> method.invoke(real, arguments);
                 });
         backend = new EtcdBackend((Transport) proxy, settings).opened();

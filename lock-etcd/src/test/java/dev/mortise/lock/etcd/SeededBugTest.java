@@ -4,12 +4,9 @@ import dev.mortise.lock.Seeds;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.tck.Fault;
-import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
 import java.time.Duration;
-import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -18,14 +15,13 @@ import org.junit.jupiter.api.Test;
 @Slow("tests the kit, not the store")
 class SeededBugTest {
 
-    /** A late acquire then leaves a key on a lease that other claims keep alive. */
+    /** The quarantine that follows must not be excused as that of a crashed holder. */
     @Test
-    void acquireIgnoresItsTombstone() throws Exception {
-        Seeds.assertFound(
-                () -> LockTck.broken(new Mistaken(), "6.2", "6.4", "7.10").keySet());
+    void releaseLeavesItsMarker() throws Exception {
+        Seeds.assertFound(() -> LockTck.broken(new Mistaken(), "2.4").keySet());
     }
 
-    /** The right store but for the mistake, with the one fault that lets it show. */
+    /** The right store but for the mistake. */
     private static final class Mistaken implements Store {
         private final EtcdStore right = new EtcdStore(EtcdServer.DEFAULT_ELECTIONS.toArray(new String[0]));
 
@@ -39,9 +35,12 @@ class SeededBugTest {
             BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
             Intercepted client = new Intercepted(right.addresses(), context);
             client.onTxn = request -> client.real.txn(request.toBuilder()
-                    .clearCompare()
-                    .addAllCompare(request.getCompareList().stream()
-                            .filter(compare -> !compare.getKey().toStringUtf8().startsWith("mortise///"))
+                    .clearSuccess()
+                    .addAllSuccess(request.getSuccessList().stream()
+                            .filter(op -> !op.getRequestDeleteRange()
+                                    .getKey()
+                                    .toStringUtf8()
+                                    .contains("0 marker/"))
                             .toList())
                     .build());
             return client.backend;
@@ -50,11 +49,6 @@ class SeededBugTest {
         @Override
         public void evict(String name) {
             right.evict(name);
-        }
-
-        @Override
-        public Optional<Faults> faults() {
-            return Optional.of(right.faults.only(Fault.REQUESTS_LATE));
         }
 
         @Override
