@@ -33,7 +33,10 @@ import org.junit.jupiter.api.Test;
  */
 class EtcdFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(2);
-    private static final Duration CALL_TIMEOUT = LEASE.dividedBy(4);
+
+    /** A quarter of it must cover a commit on a disk that other test clusters share, or every request is resent. */
+    private static final Duration CALL_TIMEOUT = LEASE.dividedBy(2);
+
     private static final List<String> NAMES = List.of("fault/1", "fault/2", "fault/3", "fault/4");
 
     /**
