@@ -52,6 +52,8 @@
     <!-- Later releases of jqwik carry a usage clause that we do not want to impose on authors. -->
     <jqwik.version>1.9.3</jqwik.version>
     <junit.version>5.13.4</junit.version>
+    <!-- The Netty line of Spring Boot 3, for tests. -->
+    <netty41.version>4.1.133.Final</netty41.version>
 
     <!-- What JDK 17 does not know and would refuse to switch off. -->
     <lint.since-21/>

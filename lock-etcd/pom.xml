@@ -82,9 +82,6 @@
           <scope>test</scope>
         </dependency>
       </dependencies>
-      <properties>
-        <netty41.version>4.1.133.Final</netty41.version>
-      </properties>
       <build>
         <plugins>
           <plugin>

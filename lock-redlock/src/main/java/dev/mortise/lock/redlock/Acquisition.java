@@ -4,32 +4,45 @@ import static dev.mortise.lock.redlock.Quorum.MILLI;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Answer;
+import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Vote;
 import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.StringJoiner;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One attempt by one owner: proposes a token in rounds until a majority grants or refuses it. Callbacks may arrive on
- * any thread.
+ * One attempt by one owner: proposes a token in rounds until a majority grants or refuses it. After a split vote it
+ * withdraws its keys, pauses and proposes a larger token. Callbacks may arrive on any thread.
  */
 final class Acquisition {
     /** How often an attempt proposes, with a larger token each time, while others have the lock at some servers. */
     static final int ROUNDS = 4;
+
+    /** What all attempts of a client share. */
+    record Parts(
+            Quorum quorum,
+            TokenSource tokens,
+            ServerHealth health,
+            Widening widening,
+            PendingReleases pending,
+            Leftovers leftovers,
+            Regain regain) {}
 
     private final Quorum quorum;
     private final TokenSource tokens;
     private final ServerHealth health;
     private final Widening widening;
     private final PendingReleases pending;
+    private final Leftovers leftovers;
+    private final Regain regain;
 
     /**
      * Fails with {@link StoreFailure}, or with {@link CancellationException} if abandoned. After {@link StoreFailure} the
@@ -57,6 +70,18 @@ final class Acquisition {
     private int round;
     private long token;
     private @Nullable Proposal proposal;
+    private long roundBegan;
+    private @Nullable Kept granted;
+
+    private final SplitVote split;
+
+    /** The owner's keys up to this token may be deleted at any time, so every proposal is larger. */
+    private long withdrawn;
+
+    /** The last round that was withdrawn, and the last in which a withdrawal was scheduled. */
+    private int withdrawnRound;
+
+    private int contestedRound;
 
     /** Whether all are asked. */
     private boolean wide;
@@ -76,35 +101,29 @@ final class Acquisition {
     private boolean done;
     private Runnable disarm = () -> {};
 
-    Acquisition(
-            Quorum quorum,
-            TokenSource tokens,
-            ServerHealth health,
-            Widening widening,
-            PendingReleases pending,
-            String name,
-            String owner,
-            long leaseMillis,
-            long budget,
-            boolean wide) {
-        this.quorum = quorum;
-        this.tokens = tokens;
-        this.health = health;
-        this.widening = widening;
-        this.pending = pending;
+    Acquisition(Parts parts, String name, String owner, long leaseMillis, long budget) {
+        quorum = parts.quorum();
+        tokens = parts.tokens();
+        health = parts.health();
+        widening = parts.widening();
+        pending = parts.pending();
+        leftovers = parts.leftovers();
+        regain = parts.regain();
+        withdrawn = leftovers.withdrawnUpTo(owner);
         asked = new int[quorum.size()];
         votes = new Vote[quorum.size()];
         silent = new String[quorum.size()];
         accepted = new boolean[quorum.size()];
         unanswered = new int[quorum.size()];
         this.first = Math.floorMod(name.hashCode(), quorum.size());
-        this.wide = wide;
+        this.wide = widening.beforeAcquire(owner);
         this.name = name;
         this.owner = owner;
         this.leaseMillis = leaseMillis;
         this.sent = quorum.now();
         this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, leaseMillis * MILLI - Quorum.margin(leaseMillis));
         this.budget = Math.min(budget, cap);
+        split = new SplitVote(owner, this.budget);
     }
 
     void start() {
@@ -122,7 +141,9 @@ final class Acquisition {
             if (done) {
                 return;
             }
+            choice = choice.above(withdrawn);
             round = number;
+            roundBegan = quorum.now();
             token = choice.token();
             for (int i = 0; i < quorum.size(); i++) {
                 votes[i] = null;
@@ -216,6 +237,11 @@ final class Acquisition {
     private void answered(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
         if (vote != null) {
             health.learn(node, vote);
+            if (vote.answer() == Answer.HELD && leftovers.isReleased(Tally.holder(vote))) {
+                CompletableFuture<Boolean> unused = pending.releaseAt(node, name, Tally.holder(vote));
+            }
+        } else if (Failures.mayHaveTakenEffect(failure)) {
+            leftovers.proposalFailed(owner);
         }
         boolean voted = vote != null && vote.answer().votes();
         health.doubt(node, !voted);
@@ -229,6 +255,12 @@ final class Acquisition {
             accepted[node] |= yes;
             if (vote != null || !Failures.mayHaveTakenEffect(failure)) {
                 unanswered[node]--;
+            }
+            if (granted != null
+                    && round == number
+                    && vote != null
+                    && vote.answer().lacksKey()) {
+                regain.missing(node, granted, sent);
             }
             if (done || round != number || votes[node] != null || silent[node] != null) {
                 return;
@@ -262,6 +294,7 @@ final class Acquisition {
             for (int i = 0; i < quorum.size(); i++) {
                 if (votes[i] == null && silent[i] == null) {
                     silent[i] = quorum.noAnswer();
+                    leftovers.proposalFailed(owner);
                 }
             }
             what = decide();
@@ -294,108 +327,129 @@ final class Acquisition {
 
     /** Counts the votes, and returns the next action, or null if more votes are needed. Requires the monitor. */
     private @Nullable Runnable decide() {
-        int ok = 0;
-        int mine = 0;
-        int mostMine = 0;
-        long mineToken = 0;
-        int held = 0;
-        int behind = 0;
+        Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
+        int majority = quorum.majority();
         int left = 0;
-        Map<Long, Integer> mineTokens = new HashMap<>(4);
         for (int i = 0; i < quorum.size(); i++) {
-            Vote vote = votes[i];
-            if (vote == null) {
-                left += silent[i] == null ? 1 : 0;
-                continue;
-            }
-            switch (vote.answer()) {
-                case OK -> ok++;
-                case MINE -> {
-                    mine++;
-                    int same = mineTokens.merge(vote.fence(), 1, Integer::sum);
-                    if (same > mostMine) {
-                        mostMine = same;
-                        mineToken = vote.fence();
-                    }
-                }
-                case HELD -> held++;
-                case STALE, TOO_FAR -> behind++;
-                case NOT_READY, NO_MEMORY, OTHER_TERMS -> {}
-            }
+            left += votes[i] == null && silent[i] == null ? 1 : 0;
         }
-        if (mostMine >= quorum.majority()) {
-            return grant(mineToken);
-        }
-        if (mine > 0) {
+        Map.Entry<Long, Integer> mine = tally.mine();
+        if (mine != null) {
+            if (mine.getValue() >= majority) {
+                return grant(mine.getKey());
+            }
             // A claim of this owner that a majority no longer has. No second token for it.
-            return mostMine + left >= quorum.majority()
+            return mine.getValue() + left >= majority
                     ? null
                     : fail("only a minority still has the claim of " + owner, "acquire with a new owner");
         }
-        if (ok >= quorum.majority()) {
+        if (tally.ok() >= majority) {
             return grant(token);
         }
-        if (ok + left >= quorum.majority()) {
-            return null;
+        if (tally.rivals().values().stream().anyMatch(servers -> servers >= majority)) {
+            return refuse(tally);
         }
+        long elapsed = quorum.now() - sent;
         // Without a holder, the token was only too small, so more rounds are allowed.
-        boolean more = round < (held == 0 ? 3 * ROUNDS : ROUNDS) && quorum.now() - sent < budget;
-        if (more && ok + behind >= quorum.majority()) {
-            int number = round + 1;
-            boolean byTheClock = !tooFar();
+        boolean more = round - withdrawnRound < (tally.held() == 0 ? 3 * ROUNDS : ROUNDS) && elapsed < budget;
+        int possible = tally.ok() + (more ? tally.behind() : 0);
+        if (tally.ok() + left < majority && possible >= majority) {
+            // Later votes of this round must not decide it again.
+            int number = ++round;
             disarm.run();
-            return () -> round(number, byTheClock);
+            return () -> round(number, !tally.tooFar());
         }
-        if (more && ok + behind + left >= quorum.majority()) {
+        if (tally.voters() < majority) {
+            return tally.voters() + left >= majority ? null : fail("no majority can vote", "see each server's answer");
+        }
+        if (split.isWorthRetrying(tally, elapsed, quorum.now() - roundBegan)) {
+            if (left == 0) {
+                return withdraw();
+            }
+            if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
+                // Rivals that all wait for a silent server would block each other until their time is up.
+                int number = round;
+                contestedRound = number;
+                Runnable unused = quorum.after(Widening.MOMENT, () -> contested(number));
+            }
             return null;
         }
-        int voters = ok + held + behind;
-        if (voters >= quorum.majority() && held == 0 && tooFar()) {
+        return possible + left >= majority ? null : giveUp(tally, elapsed);
+    }
+
+    private Runnable giveUp(Tally tally, long elapsed) {
+        if (tally.held() > 0) {
+            return refuse(tally);
+        }
+        if (tally.tooFar()) {
             return fail(
                     "a majority finds the token proposed too far ahead of its clock",
                     "compare the clocks of servers and clients");
         }
-        if (voters >= quorum.majority()) {
-            // Without a holder, either rivals won every round, or the time ran out.
-            return held > 0 || quorum.now() - sent < budget
-                    ? refuse()
-                    : fail(
-                            "nobody was found to hold it, and no token was agreed on in time",
-                            "find out why the servers or this client are slow");
-        }
-        return voters + left >= quorum.majority()
-                ? null
+        // Either rivals won every round, or the time ran out.
+        return tally.garbage() == 0 && elapsed < budget
+                ? refuse(tally)
                 : fail(
-                        voters + left == quorum.size() ? "no majority" : "no majority can vote",
-                        "see each server's answer");
+                        "nobody was found to hold it, and no token was agreed on in time",
+                        "find out why the servers or this client are slow");
     }
 
-    private boolean tooFar() {
-        for (Vote vote : votes) {
-            if (vote != null && vote.answer() == Answer.TOO_FAR) {
-                return true;
-            }
+    private void contested(int number) {
+        Runnable what;
+        synchronized (this) {
+            what = done || round != number ? null : withdraw();
         }
-        return false;
+        run(what);
     }
 
-    private @Nullable Runnable grant(long granted) {
+    /** Ends the round, frees the servers for the rivals, and retries after a pause. Requires the monitor. */
+    private Runnable withdraw() {
+        disarm.run();
+        withdrawnRound = round;
+        int number = ++round;
+        long upTo = token;
+        withdrawn = upTo;
+        leftovers.withdraw(owner, upTo);
+        long pause = split.nextPause(quorum.now() - roundBegan);
+        List<Integer> nodes = IntStream.range(0, quorum.size())
+                .filter(node -> accepted[node] || unanswered[node] > 0)
+                .boxed()
+                .toList();
+        return () -> {
+            for (int node : nodes) {
+                // If this is lost, the next round replaces the key or the final release removes it.
+                CompletableFuture<Boolean> unused = quorum.node(node).release(name, owner, upTo);
+            }
+            arm(pause, () -> round(number, true));
+        };
+    }
+
+    private Runnable grant(long agreed) {
         if (quorum.now() - sent >= cap) {
             return fail("a majority agreed, but too late to count on", "find out why the servers are slow");
         }
+        Proposal last = Objects.requireNonNull(proposal);
+        Kept claim = last.kept(agreed);
+        granted = claim;
+        for (int i = 0; i < quorum.size(); i++) {
+            Vote vote = votes[i];
+            if (vote != null && vote.answer().lacksKey()) {
+                regain.missing(i, claim, sent);
+            }
+        }
         return end(() -> {
-            tokens.see(granted);
-            if (proposal != null && granted == token && Quorum.spared(asked) > 0) {
-                widening.keep(proposal, asked, sent);
+            tokens.see(agreed);
+            if (agreed == last.token() && Quorum.spared(asked) > 0) {
+                widening.keep(last, asked, sent);
             } else {
                 widening.everywhere(owner);
             }
-            outcome.complete(new Outcome.Granted(granted, sent));
+            outcome.complete(new Outcome.Granted(agreed, sent));
         });
     }
 
-    private Runnable refuse() {
-        Outcome held = new Outcome.Held(rest());
+    private Runnable refuse(Tally tally) {
+        Outcome held = new Outcome.Held(tally.rest(quorum.majority()));
         return giveBack(() -> {
             widening.look(asked);
             outcome.complete(held);
@@ -407,8 +461,10 @@ final class Acquisition {
         boolean may = false;
         int refusing = 0;
         synchronized (this) {
+            Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
             for (int i = 0; i < quorum.size(); i++) {
-                answers.add(quorum.node(i).name() + ": " + described(votes[i], silent[i]));
+                answers.add(quorum.node(i).name() + ": " + described(votes[i], silent[i])
+                        + (tally.isStray(votes[i]) ? ", but is not a member" : ""));
                 may |= accepted[i] || unanswered[i] > 0;
                 Vote vote = votes[i];
                 if (vote == null ? Failures.isPermanent(silent[i]) : vote.answer() == Answer.OTHER_TERMS) {
@@ -417,6 +473,7 @@ final class Acquisition {
             }
         }
         if (may) {
+            leftovers.proposalFailed(owner);
             widening.everywhere(owner);
         }
         StoreFailure failure =
@@ -430,24 +487,6 @@ final class Acquisition {
             disarm.run();
         }
         return then;
-    }
-
-    /** When enough servers will be free for somebody else to get a majority. */
-    private long rest() {
-        long[] rests = new long[quorum.size()];
-        int known = 0;
-        for (Vote vote : votes) {
-            if (vote != null && vote.answer() == Answer.HELD && vote.restMillis() >= 0) {
-                rests[known++] = vote.restMillis();
-            } else if (vote != null && (vote.answer() == Answer.OK || vote.answer() == Answer.STALE)) {
-                rests[known++] = 0;
-            }
-        }
-        if (known < quorum.majority()) {
-            return -1;
-        }
-        Arrays.sort(rests, 0, known);
-        return rests[quorum.majority() - 1];
     }
 
     /**

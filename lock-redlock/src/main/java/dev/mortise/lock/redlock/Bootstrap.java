@@ -3,282 +3,180 @@ package dev.mortise.lock.redlock;
 import static dev.mortise.lock.redlock.Quorum.MILLI;
 
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.Node.Admission;
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Terms;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 
-/** Checks a deployment when a client connects, and initialises one in which no server has data. Thread-safe. */
+/**
+ * Checks a deployment when a client connects. Restores one in which too few servers have valid state for a {@link
+ * Recovery}; a new deployment is such a one. Thread-safe.
+ */
 final class Bootstrap {
-    /** How often to recheck servers that another client may be initialising. */
-    private static final int LOOKS = 3;
+    /** How often to start over, because a server was slow or another client changed the servers. */
+    private static final int RETRIES = 3;
 
-    private boolean initialising;
+    /** How long a connect waits for the remaining servers, to notice one that has lost its state. */
+    private static final long GRACE = 50 * MILLI;
+
+    /** How often a waiting client checks whether somebody else has finished. */
+    private static final long RECHECK = 1000 * MILLI;
+
+    private final AtomicBoolean restoring = new AtomicBoolean();
     private final Quorum quorum;
     private final TokenSource tokens;
     private final ServerHealth health;
+    private final Membership membership;
     private final boolean termsGiven;
 
-    Bootstrap(Quorum quorum, TokenSource tokens, ServerHealth health, boolean termsGiven) {
+    Bootstrap(Quorum quorum, TokenSource tokens, ServerHealth health, Membership membership, boolean termsGiven) {
         this.quorum = quorum;
         this.tokens = tokens;
         this.health = health;
+        this.membership = membership;
         this.termsGiven = termsGiven;
     }
 
-    /**
-     * Reads the servers' state. Initialising a new deployment takes one longest lease, because it looks the same as
-     * one that was flushed while locks were held.
-     */
+    /** Completes when a read quorum has valid state, which can take one longest lease. */
     CompletableFuture<Void> start() {
-        return quorum.memories(-1, quorum.size() + 1).thenCompose(found -> {
-            Tally tally = new Tally(found);
-            if (tally.answers < quorum.majority()) {
-                return CompletableFuture.failedFuture(tally.unavailable(
-                        tally.answers + " of " + quorum.size() + " servers answered, no majority",
-                        "check that the servers run and can be reached"));
+        return start(RETRIES);
+    }
+
+    /** The same for a client that is already running. */
+    void restoreInBackground() {
+        if (quorum.isClosed() || !restoring.compareAndSet(false, true)) {
+            return;
+        }
+        quorum.then(start(), (done, failure) -> {
+            restoring.set(false);
+            if (failure != null && !quorum.isClosed()) {
+                quorum.log("not restored: " + Failures.why(failure));
             }
-            // Needed even if no server has data: it records when each loss was first seen.
-            StoreFailure differ = agree(tally);
-            if (differ != null) {
-                return CompletableFuture.failedFuture(differ);
-            }
-            return tally.lost == quorum.size()
-                    ? initialise()
-                    : remembered(
-                            tally,
-                            LOOKS,
-                            few -> few.unavailable(
-                                    "only " + few.remember + " of " + quorum.size()
-                                            + " servers remember, and a majority cannot be mended by itself",
-                                    few.remember == 0
-                                            ? "a new deployment is initialised when all servers can be reached; or run: mortise init"
-                                            : "if they have lost their data for good, run: mortise init"));
         });
     }
 
-    /**
-     * Completes when enough servers have data. Otherwise rechecks after a node timeout, because an initialisation may
-     * be in progress.
-     */
-    private CompletableFuture<Void> remembered(Tally tally, int looks, Function<Tally, StoreFailure> few) {
-        StoreFailure differ = agree(tally);
-        if (differ != null) {
-            return CompletableFuture.failedFuture(differ);
+    private CompletableFuture<Void> start(int retries) {
+        return read().thenCompose(found -> withTerms(
+                found,
+                survey -> membership
+                        .reconcile(survey)
+                        .thenCompose(changed -> changed && !isUsable(survey) && retries > 0
+                                ? start(retries - 1)
+                                : proceed(survey, retries))));
+    }
+
+    private CompletableFuture<Survey> read() {
+        return quorum.survey(-1, this::isUsable, GRACE);
+    }
+
+    private boolean isUsable(Survey survey) {
+        return survey.members() >= quorum.readers();
+    }
+
+    private CompletableFuture<Void> proceed(Survey survey, int retries) {
+        if (survey.high() > 0) {
+            tokens.see(survey.high());
         }
-        if (tally.remember >= quorum.readers()) {
+        for (int i = 0; i < quorum.size(); i++) {
+            health.looked(i, survey.memory(i));
+        }
+        if (isUsable(survey)) {
             return CompletableFuture.completedFuture(null);
         }
-        return looks == 0
-                ? CompletableFuture.failedFuture(few.apply(tally))
-                : quorum.later(quorum.nodeTimeout())
-                        .thenCompose(x -> quorum.memories(-1, quorum.size() + 1))
-                        .thenCompose(found -> remembered(new Tally(found), looks - 1, few));
-    }
-
-    /** Adopts the stored terms and the highest token. Returns a failure if the terms conflict. */
-    private @Nullable StoreFailure agree(Tally tally) {
-        Terms common = tally.stored;
-        if (tally.differ) {
-            return tally.unavailable(
-                    "the servers are of different deployments or formats",
-                    "let all servers and clients have the same version, attempt and longest lease");
+        boolean complete = survey.members() + survey.lost() == quorum.size();
+        boolean ours = survey.members() == 0 || survey.isListed();
+        if (retries == 0 || quorum.isClosed()) {
+            return CompletableFuture.failedFuture(tooFew(survey));
         }
-        if (common != null) {
-            if (termsGiven && !common.equals(quorum.terms())) {
-                return tally.unavailable(
-                        "this client is configured for " + quorum.terms() + ", and the deployment is of " + common,
-                        "configure all clients alike, or leave these options out");
-            }
-            quorum.adoptTerms(common);
+        if (!complete || !ours) {
+            return quorum.later(quorum.nodeTimeout()).thenCompose(x -> start(retries - 1));
         }
-        if (tally.high > 0) {
-            tokens.see(tally.high);
-        }
-        for (int i = 0; i < quorum.size(); i++) {
-            health.looked(i, tally.found.get(i) instanceof Memory memory ? memory : null);
-        }
-        return null;
-    }
-
-    private final class Tally {
-        private final List<Object> found;
-        private int answers;
-        private int lost;
-        private int remember;
-        private long high;
-        private long clock;
-
-        /** Microseconds until the latest data loss is one longest lease old. */
-        private long wait;
-
-        private @Nullable Terms stored;
-        private boolean differ;
-
-        Tally(List<Object> found) {
-            this.found = found;
-            for (Object each : found) {
-                if (each instanceof Memory memory) {
-                    answers++;
-                    clock = Math.max(clock, memory.nowMicros());
-                    if (memory.lost()) {
-                        lost++;
-                        // If the clock was set back since the mark, count from now.
-                        long from = Math.min(memory.markAtMicros(), memory.nowMicros());
-                        wait = Math.max(wait, from + quorum.terms().longestMillis() * 1000 - memory.nowMicros());
-                    } else {
-                        remember++;
-                        high = Math.max(high, memory.high());
-                        Terms its = memory.terms();
-                        differ |= its == null || (stored != null && !stored.equals(its));
-                        stored = its;
-                    }
-                }
-            }
-        }
-
-        StoreFailure unavailable(String what, String advice) {
-            StringJoiner all = new StringJoiner("; ", what + " (", ")");
-            for (int i = 0; i < quorum.size(); i++) {
-                Object each = found.get(i);
-                all.add(quorum.node(i).name() + ": "
-                        + (each instanceof Memory memory
-                                ? memory.lost() ? "has no memory" : String.valueOf(memory.terms())
-                                : String.valueOf(each)));
-            }
-            return new StoreFailure(all.toString(), advice, false, null);
-        }
-
-        boolean sameMarks(Tally other) {
-            for (int i = 0; i < quorum.size(); i++) {
-                if (!(found.get(i) instanceof Memory a && other.found.get(i) instanceof Memory b)
-                        || a.mark() == null
-                        || !a.mark().equals(b.mark())) {
-                    return false;
-                }
-            }
-            return true;
-        }
-    }
-
-    /** In the background, when all servers seem to have lost their memory. */
-    void initialiseAgain() {
-        synchronized (this) {
-            if (initialising || quorum.isClosed()) {
-                return;
-            }
-            initialising = true;
-        }
-        quorum.then(initialise(), (done, failure) -> {
-            synchronized (this) {
-                initialising = false;
-            }
-            if (failure != null) {
-                quorum.log("not initialised: " + Failures.cause(failure).getMessage());
-            }
-        });
-    }
-
-    private CompletableFuture<Void> initialise() {
-        return quorum.memories(-1, quorum.size() + 1).thenCompose(found -> {
-            Tally first = new Tally(found);
-            if (first.lost < quorum.size()) {
-                return begunByAnother(first);
-            }
-            long wait = first.wait * 1000 + Quorum.margin(quorum.terms().longestMillis());
-            quorum.log("no server remembers: a new deployment, or all have lost their data. Locks may still be held, so"
-                    + " that it begins in " + Math.max(0, wait / MILLI)
-                    + " ms, a longest lease after that was first seen");
-            return initialise(first, wait);
-        });
-    }
-
-    private CompletableFuture<Void> initialise(Tally first, long wait) {
-        return quorum.later(wait)
-                .thenCompose(x -> quorum.memories(-1, quorum.size() + 1))
-                .thenCompose(found -> {
-                    Tally second = new Tally(found);
-                    // Unchanged marks prove that, between the two reads, no server had data.
-                    if (!second.sameMarks(first)) {
-                        return begunByAnother(second);
-                    }
-                    // No second wait, whatever the clocks say now: join.lua has one of its own where a clock was set
-                    // back.
-                    long floor = second.clock + TokenSource.AHEAD_MICROS;
-                    return write(second, floor, false).thenCompose(written -> {
-                        tokens.see(floor);
-                        return quorum.memories(-1, quorum.size() + 1)
-                                .thenCompose(after -> remembered(
-                                        new Tally(after),
-                                        LOOKS,
-                                        few -> few.unavailable(
-                                                "no majority could be initialised", "run: mortise init")));
-                    });
-                });
-    }
-
-    private CompletableFuture<Void> begunByAnother(Tally found) {
-        return remembered(found, LOOKS, few -> few.unavailable("the servers changed meanwhile", "try again"));
-    }
-
-    /** Initialises each server without data, and returns the names of those that accepted. */
-    private CompletableFuture<List<String>> write(Tally tally, long floor, boolean atOnce) {
-        CompletableFuture<List<String>> result = new CompletableFuture<>();
-        List<String> written = new ArrayList<>();
-        List<CompletableFuture<?>> all = new ArrayList<>();
-        for (int i = 0; i < quorum.size(); i++) {
-            if (tally.found.get(i) instanceof Memory memory && memory.mark() != null) {
-                String name = quorum.node(i).name();
-                all.add(quorum.node(i)
-                        .join(memory.mark(), quorum.terms(), floor, atOnce)
-                        .thenAccept(joined -> {
-                            if (joined) {
-                                synchronized (written) {
-                                    written.add(name);
-                                }
-                            }
-                        }));
-            }
-        }
-        Runnable end = () -> {
-            synchronized (written) {
-                result.complete(List.copyOf(written));
-            }
-        };
-        Runnable timer = quorum.after(quorum.nodeTimeout(), end);
-        quorum.all(all, () -> {
-            timer.run();
-            end.run();
-        });
-        return result;
+        long longest = quorum.terms().longestMillis();
+        long age = survey.ageOfLosses(quorum.readers() - survey.members()) * 1000;
+        long wait = Math.max(quorum.settling(), longest * MILLI + Quorum.margin(longest) - age);
+        quorum.log(shortage(survey) + ", as in a new deployment or after restarts. Locks may still be held, so locking"
+                + " begins in " + wait / MILLI + " ms");
+        return restore(survey, quorum.now() + wait).thenCompose(x -> start(retries - 1));
     }
 
     /**
-     * The operator's {@code mortise init}: lets every server without data vote at once. A lock that a majority lost
-     * within the last longest lease can then get a second holder, with a larger token.
-     *
-     * <p>The floor is above every token that a server can have accepted, given the limit on tokens ahead of its clock.
-     *
-     * @return the servers that were initialised
+     * Gives the servers without state a floor from the clocks. Unchanged marks prove that every grant which no member
+     * knows of is at least one longest lease old, so the clocks have passed its token.
      */
-    CompletableFuture<List<String>> repair() {
-        return quorum.memories(-1, quorum.size() + 1).thenCompose(found -> {
-            Tally tally = new Tally(found);
-            if (tally.answers < quorum.majority()) {
-                return CompletableFuture.failedFuture(tally.unavailable(
-                        tally.answers + " of " + quorum.size() + " servers answered, no majority",
-                        "check that the servers run and can be reached"));
-            }
-            StoreFailure differ = agree(tally);
-            if (differ != null) {
-                return CompletableFuture.failedFuture(differ);
-            }
-            long floor = Math.max(tally.high, tally.clock + TokenSource.AHEAD_MICROS);
-            return write(tally, floor, true);
+    private CompletableFuture<?> restore(Survey first, long due) {
+        return quorum.later(Math.min(RECHECK, due - quorum.now())).thenCompose(x -> {
+            boolean waited = quorum.now() - due >= 0;
+            return read().thenCompose(survey -> {
+                boolean complete = survey.answers() == quorum.size();
+                boolean unchanged = survey.hasSameMarks(first) && survey.generation() == first.generation();
+                if (quorum.isClosed() || isUsable(survey) || (!unchanged && (complete || waited))) {
+                    return CompletableFuture.completedFuture(false);
+                }
+                if (!waited) {
+                    return restore(first, due).thenApply(done -> true);
+                }
+                long generation = survey.members() == 0 ? survey.lastMark() : survey.generation();
+                return admit(survey, survey.admission(), generation).thenApply(names -> true);
+            });
         });
+    }
+
+    /** Joins every server without state, with a floor from the clocks. Returns the names of those that accepted. */
+    CompletableFuture<List<String>> admit(Survey survey, Admission admission, long generation) {
+        long floor = survey.floorByClock();
+        return quorum.agreeing(
+                survey.nodes(Memory::lost),
+                node -> quorum.node(node)
+                        .join(survey.mark(node), quorum.terms(), floor, admission, membership.roster(generation)));
+    }
+
+    /** Adopts the stored terms and continues, or fails if there is no majority or the terms conflict. */
+    <T> CompletableFuture<T> withTerms(Survey survey, Function<Survey, CompletableFuture<T>> next) {
+        Terms stored = survey.terms();
+        StoreFailure failure = null;
+        if (survey.answers() < quorum.majority()) {
+            failure = survey.failure(
+                    StoreFailure.Kind.UNAVAILABLE,
+                    survey.answers() + " of " + quorum.size() + " servers answered, no majority",
+                    "check that the servers run and can be reached");
+        } else if (stored == null && survey.members() > 0) {
+            failure = survey.failure(
+                    StoreFailure.Kind.OTHER, "the servers have another format", "use the version that wrote it");
+        } else if (stored != null && termsGiven && !stored.equals(quorum.terms())) {
+            failure = survey.failure(
+                    StoreFailure.Kind.OTHER,
+                    "this client is configured for " + quorum.terms() + ", and the deployment is of " + stored,
+                    "configure all clients alike, or leave these options out");
+        } else if (stored != null) {
+            quorum.adoptTerms(stored);
+        }
+        return failure == null ? next.apply(survey) : CompletableFuture.failedFuture(failure);
+    }
+
+    private StoreFailure tooFew(Survey survey) {
+        if (survey.members() + survey.lost() < survey.answers()) {
+            return survey.failure(
+                    StoreFailure.Kind.OTHER,
+                    "the servers are of different deployments",
+                    "name the servers of one deployment");
+        }
+        if (survey.members() > 0 && !survey.isListed()) {
+            return survey.failure(
+                    StoreFailure.Kind.OTHER,
+                    shortage(survey) + ", and these addresses are not the recorded members",
+                    "correct the addresses; if the other members are gone for good, stop all lock holders and run:"
+                            + " mortise init URI");
+        }
+        return survey.failure(
+                StoreFailure.Kind.TEMPORARY,
+                shortage(survey) + ", and restoring it needs all servers",
+                "start the missing servers, or stop all lock holders and run: mortise init URI");
+    }
+
+    private String shortage(Survey survey) {
+        return survey.members() + " of " + quorum.size() + " servers have valid lock state";
     }
 }

@@ -3,6 +3,7 @@ package dev.mortise.lock.redlock;
 import dev.mortise.lock.redlock.Node.Silence;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.redisson.api.RScript;
 import org.redisson.api.RedissonClient;
 import org.redisson.client.RedisNoScriptException;
@@ -15,6 +16,12 @@ import org.redisson.config.SingleServerConfig;
  * the release of an acquire without an answer can pass it, which then stays for a lease.
  */
 final class ClientWire implements Wire {
+    /** Redisson 3 calls it MULTI. */
+    private static final RScript.ReturnType LIST = Stream.of(RScript.ReturnType.values())
+            .filter(type -> type.name().equals("LIST") || type.name().equals("MULTI"))
+            .findFirst()
+            .orElseThrow();
+
     private final String name;
     private final RedissonClient client;
     private final RScript scripts;
@@ -60,9 +67,9 @@ final class ClientWire implements Wire {
         try {
             CompletableFuture<List<Object>> unused = (whole
                             ? scripts.<List<Object>>evalAsync(
-                                    RScript.Mode.READ_WRITE, script.text(), RScript.ReturnType.LIST, names, values)
+                                    RScript.Mode.READ_WRITE, script.text(), LIST, names, values)
                             : scripts.<List<Object>>evalShaAsync(
-                                    RScript.Mode.READ_WRITE, script.sha(), RScript.ReturnType.LIST, names, values))
+                                    RScript.Mode.READ_WRITE, script.sha(), LIST, names, values))
                     .toCompletableFuture()
                     .whenComplete((list, failure) -> {
                         if (list != null) {

@@ -2,8 +2,7 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.internal.TlsOptions;
-import io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.netty.channel.nio.NioIoHandler;
+import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.nio.NioDatagramChannel;
 import io.netty.resolver.dns.DnsAddressResolverGroup;
 import io.netty.resolver.dns.DnsServerAddressStreamProviders;
@@ -22,8 +21,11 @@ final class Connections implements AutoCloseable {
 
     private final HashedWheelTimer timer = new HashedWheelTimer(
             new DefaultThreadFactory("mortise-redlock-timer", true), TICK_MILLIS, TimeUnit.MILLISECONDS);
-    private final MultiThreadIoEventLoopGroup group = new MultiThreadIoEventLoopGroup(
-            1, new DefaultThreadFactory("mortise-redlock", true), NioIoHandler.newFactory());
+
+    @SuppressWarnings("deprecation") // Netty 4.1 lacks the replacement.
+    private final EventLoopGroup group =
+            new io.netty.channel.nio.NioEventLoopGroup(1, new DefaultThreadFactory("mortise-redlock", true));
+
     private final DnsAddressResolverGroup resolver =
             new DnsAddressResolverGroup(NioDatagramChannel.class, DnsServerAddressStreamProviders.platformDefault());
 

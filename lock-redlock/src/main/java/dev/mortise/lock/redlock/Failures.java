@@ -8,9 +8,16 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the failure of a request to one server. */
 final class Failures {
+    /** Starts the failure of a server that is configured in an unsafe way. */
+    static final String UNSUITABLE = "is unsuitable: ";
+
+    /** Starts the failure of a second address of one server. */
+    static final String TWIN = "is the same server as ";
+
     /** Redis error codes that a retry does not fix. */
     private static final Pattern PERMANENT = Pattern.compile(
-            "\\b(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|MISCONF|DENIED)\\b|user executing the script can't");
+            "\\b(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|MISCONF|DENIED)\\b|user executing the script can't"
+                    + "|(?i:unknown (Redis )?command)|" + UNSUITABLE);
 
     private Failures() {}
 

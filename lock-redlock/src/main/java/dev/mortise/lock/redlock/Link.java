@@ -12,8 +12,10 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.redisson.client.RedisClient;
 import org.redisson.client.RedisClientConfig;
@@ -37,6 +39,8 @@ final class Link implements Wire {
     private static final RedisCommand<List<Object>> EVALSHA =
             new RedisCommand<>("EVALSHA", new ObjectListReplayDecoder<>());
     private static final RedisCommand<List<Object>> EVAL = new RedisCommand<>("EVAL", new ObjectListReplayDecoder<>());
+
+    private static final Pattern NO_PING = Pattern.compile("NOPERM|unknown command");
 
     private static final String CLOSED = "this client was closed";
 
@@ -218,7 +222,8 @@ final class Link implements Wire {
                             .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
                             .toCompletableFuture();
                     return CompletableFuture.anyOf(ping, broken).handle((pong, silence) -> {
-                        if (silence != null) {
+                        // A server that does not allow PING has responded all the same.
+                        if (silence != null && !NO_PING.matcher(reason(silence)).find()) {
                             made.end(reason(silence));
                             throw new CompletionException(silence);
                         }
@@ -324,6 +329,21 @@ final class Link implements Wire {
                 answer.completeExceptionally(new Silence("the connection broke", false, null));
                 return call;
             }
+            try {
+                // Netty would write at once from its own thread, ahead of what other threads have queued.
+                connection.getChannel().eventLoop().execute(() -> write(command, words, answer));
+            } catch (RejectedExecutionException e) {
+                answer.completeExceptionally(new Silence(CLOSED, false, null));
+            }
+            if (ended.get()) {
+                // It may have ended before this call was in the queue that is cleared.
+                answer.completeExceptionally(new Silence("the connection broke", true, null));
+            }
+            watch(timeout);
+            return call;
+        }
+
+        private void write(RedisCommand<List<Object>> command, Object[] words, CompletableFuture<List<Object>> answer) {
             connection
                     .send(new CommandData<>(answer, StringCodec.INSTANCE, command, words))
                     .addListener(written -> {
@@ -331,12 +351,6 @@ final class Link implements Wire {
                             answer.completeExceptionally(new Silence("the connection broke", true, null));
                         }
                     });
-            if (ended.get()) {
-                // It may have ended before this call was in the queue that is cleared.
-                answer.completeExceptionally(new Silence("the connection broke", true, null));
-            }
-            watch(timeout);
-            return call;
         }
 
         private void watch(long nanos) {

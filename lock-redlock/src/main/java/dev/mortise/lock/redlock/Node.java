@@ -22,27 +22,57 @@ interface Node {
     CompletableFuture<Renewed> renew(List<Kept> kept);
 
     /**
-     * Removes the owner's key, whatever its token: {@code release.lua}. Goes over the connection of the owner's proposals,
+     * Raises the fences of the claims that are present to the ballot: {@code regain.lua}.
+     *
+     * @param kept each with what remains of its lease
+     * @param create whether to create the keys that are missing
+     */
+    CompletableFuture<Renewed> regain(List<Kept> kept, TokenSource.Choice ballot, boolean create);
+
+    /**
+     * Removes the owner's key, unless its token is above {@code upTo}: {@code release.lua}. Goes over the connection of the owner's proposals,
      * behind them, or after that was closed.
      *
      * @return whether there was one
      */
-    CompletableFuture<Boolean> release(String name, String owner);
+    CompletableFuture<Boolean> release(String name, String owner, long upTo);
 
-    /** What the server remembers: {@code memory.lua}. */
-    CompletableFuture<Memory> memory();
+    /** What the server remembers, and whether it has recorded this address list: {@code memory.lua}. */
+    CompletableFuture<Memory> memory(String addresses);
 
     /**
      * Gives a server without memory a new one, if the mark is still its mark: {@code join.lua}.
      *
      * @param floor every token from now on is larger
-     * @param atOnce whether it votes from now on; else a longest lease after it lost its memory
      * @return whether the mark was still the same
      */
-    CompletableFuture<Boolean> join(String mark, Terms terms, long floor, boolean atOnce);
+    CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster);
+
+    /**
+     * Moves a server with valid state to the roster's generation, and records its addresses: {@code enrol.lua}.
+     *
+     * @return false if the server has lost its state or is of a later generation
+     */
+    CompletableFuture<Boolean> enrol(Roster roster);
 
     /** Who holds the name at this server: {@code look.lua}. */
     CompletableFuture<Optional<Look>> look(String name);
+
+    /** When a joining server starts to vote. */
+    enum Admission {
+        /** One longest lease after its loss was first seen. */
+        AFTER_LOSS,
+        /** One longest lease from now, because leases may still stand on a server that it replaces. */
+        AFTER_CHANGE,
+        AT_ONCE
+    }
+
+    /**
+     * The members of a deployment; see {@link Membership}.
+     *
+     * @param addresses one client's sorted list of them
+     */
+    record Roster(long generation, String addresses) {}
 
     /**
      * What all clients and servers of a deployment have in common. Kept by the servers; a proposal under other terms is
@@ -52,7 +82,7 @@ interface Node {
      * @param longestMillis the longest lease
      */
     record Terms(long attemptMillis, long longestMillis) {
-        /** The layout in the store. */
+        /** The version of the keys and votes. Layout 2 only adds fields, so it keeps this number. */
         static final int FORMAT = 1;
 
         @Override
@@ -70,7 +100,11 @@ interface Node {
      * @param aheadMicros how far before the server's clock a token may be
      */
     record Proposal(
-            String name, String owner, long token, long leaseMillis, boolean again, long aheadMicros, Terms terms) {}
+            String name, String owner, long token, long leaseMillis, boolean again, long aheadMicros, Terms terms) {
+        Kept kept(long granted) {
+            return new Kept(name, owner, granted, leaseMillis);
+        }
+    }
 
     /** How a server answers a proposal. */
     enum Answer {
@@ -91,6 +125,11 @@ interface Node {
         /** The server is of a deployment with other terms. */
         OTHER_TERMS;
 
+        /** Whether a server with valid state refused the key. */
+        boolean lacksKey() {
+            return this == HELD || this == STALE || this == TOO_FAR || this == NOT_READY;
+        }
+
         /** Whether it is a vote, for or against. */
         boolean votes() {
             return this != NOT_READY && this != NO_MEMORY && this != OTHER_TERMS;
@@ -103,13 +142,11 @@ interface Node {
      * @param fence what a token must be larger than, for all answers that know it; the token itself for {@code OK} and
      *     {@code MINE}; else 0
      * @param restMillis how long the other owner's key lives unless renewed, or how long until the server votes; else 0
-     * @param detail the mark for {@code NO_MEMORY}, the server's terms for {@code OTHER_TERMS}; else empty
+     * @param detail the mark for {@code NO_MEMORY}, the server's terms for {@code OTHER_TERMS}, the key's "OWNER TOKEN"
+     *     for {@code HELD}; else empty
+     * @param generation only votes of the same one count together
      */
-    record Vote(Answer answer, long fence, long restMillis, String detail) {
-        static Vote of(Answer answer, long fence) {
-            return new Vote(answer, fence, 0, "");
-        }
-    }
+    record Vote(Answer answer, long fence, long restMillis, String detail, long generation) {}
 
     /** A claim to be kept: exactly this owner's, with this token. */
     record Kept(String name, String owner, long token, long leaseMillis) {}
@@ -118,9 +155,10 @@ interface Node {
      * The answer to a renewal.
      *
      * @param mark the mark of a server without memory, which knows nothing of any claim; else null
-     * @param live for each claim, in order, whether it has its key for a full lease from now; empty without memory
+     * @param live for each claim, in order, whether it has its key; empty without memory
+     * @param fence after {@link #regain}, the largest fence of the claims' names; else 0
      */
-    record Renewed(@Nullable String mark, List<Boolean> live) {}
+    record Renewed(@Nullable String mark, List<Boolean> live, long generation, long fence) {}
 
     /**
      * What a server remembers.
@@ -128,9 +166,11 @@ interface Node {
      * @param mark the mark of a server without memory; else null
      * @param markAtMicros when the mark was made, by the server's clock; 0 with memory
      * @param nowMicros the server's clock
-     * @param high the largest token that it knows; 0 without memory
+     * @param high the largest token that it knows; without memory, that of the data it restarted with, or 0
      * @param readyAtMicros from when on it votes, by the server's clock; 0 without memory
      * @param terms its terms; null without memory, or if they cannot be read
+     * @param listed whether the client's address list is recorded for this generation
+     * @param changed whether the generation changed within the longest lease
      */
     record Memory(
             @Nullable String mark,
@@ -138,7 +178,10 @@ interface Node {
             long nowMicros,
             long high,
             long readyAtMicros,
-            @Nullable Terms terms) {
+            @Nullable Terms terms,
+            long generation,
+            boolean listed,
+            boolean changed) {
         boolean lost() {
             return mark != null;
         }

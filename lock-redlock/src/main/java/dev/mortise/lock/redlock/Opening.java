@@ -17,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import java.util.function.LongFunction;
 
 /** From a URI, or a user's own clients, to a backend: what is checked before, and how it is put together. */
@@ -35,17 +36,19 @@ final class Opening {
             "longest-lease",
             "30s",
             "The longest lease, and how long a server that lost its memory stays out; the same for all clients.");
+    static final Option<Boolean> ACCEPT_EVICTION =
+            Option.flag("accept-eviction", false, "Use servers that may evict keys, at the risk of two holders.");
     static final Option<String> USER = Option.text("user", "", "The user at every server.");
     static final Option<String> PASSWORD = Option.secret("password", "The password at every server.");
 
     static final List<Option<?>> OPTIONS =
-            List.of(ATTEMPT, LONGEST, USER, PASSWORD, TlsOptions.TRUST, TlsOptions.IDENTITY);
+            List.of(ATTEMPT, LONGEST, ACCEPT_EVICTION, USER, PASSWORD, TlsOptions.TRUST, TlsOptions.IDENTITY);
 
     private final String store;
     private final Terms terms;
     private final boolean termsGiven;
     private final BackendContext context;
-    private final Probe probe;
+    private final Requirements requirements;
     private final Alarm alarm;
 
     /** Makes the ways to the servers; the argument is the node timeout in nanoseconds. */
@@ -57,6 +60,7 @@ final class Opening {
             String store,
             Terms terms,
             boolean termsGiven,
+            boolean acceptEviction,
             BackendContext context,
             Alarm alarm,
             LongFunction<List<Wire>> wires,
@@ -65,7 +69,7 @@ final class Opening {
         this.terms = terms;
         this.termsGiven = termsGiven;
         this.context = context;
-        this.probe = new Probe(store, context);
+        this.requirements = new Requirements(acceptEviction, this::warn);
         this.alarm = alarm;
         this.wires = wires;
         this.onClose = onClose;
@@ -94,11 +98,13 @@ final class Opening {
         boolean given =
                 uri.options().containsKey(ATTEMPT.name()) || uri.options().containsKey(LONGEST.name());
         TlsOptions tls = TlsOptions.read(uri, uri.scheme().equals(TLS), TLS + "://");
+        boolean acceptEviction = uri.get(ACCEPT_EVICTION);
         Connections connector = new Connections();
         return new Opening(
                 uri.toString(),
                 terms,
                 given,
+                acceptEviction,
                 context,
                 connector.alarm(),
                 timeout -> {
@@ -154,23 +160,40 @@ final class Opening {
 
     /** Connects, checks the servers, and starts. */
     LockBackend open() {
-        return opened("open", (protocol, close) -> {
-            await("open", protocol.start(), terms.longestMillis() * 3 + 10_000);
-            return new RedlockBackend(store, probe.versions(), protocol, context, close);
+        return opened("open", false, (protocol, close) -> {
+            // Restoring takes the longest lease of the deployment, which is known only after the first read.
+            await("open", protocol.start(), Duration.ofDays(4).toMillis());
+            return new RedlockBackend(store, requirements.versions(), protocol, context, close);
         });
     }
 
     /** Gives servers without memory a new one at once: an operator's act. What was done, a line each. */
     List<String> initialise() {
-        return opened("initialise", (protocol, close) -> {
+        return administer(
+                "initialise",
+                Protocol::repair,
+                " has a new memory, and votes from now on",
+                "nothing to do: every server that answers remembers");
+    }
+
+    /** Makes the listed servers the members. Returns what was done, a line each. */
+    List<String> replace() {
+        return administer(
+                "replace a server",
+                Protocol::replace,
+                " is a member, and votes after the longest lease",
+                "nothing to do: these servers are the members");
+    }
+
+    private List<String> administer(
+            String tried, Function<Protocol, CompletableFuture<List<String>>> command, String done, String nothing) {
+        return opened(tried, true, (protocol, close) -> {
             try {
-                List<String> written = await("initialise", protocol.repair(), 10_000);
-                List<String> lines = new ArrayList<>();
-                written.forEach(name -> lines.add(name + " has a new memory, and votes from now on"));
-                if (written.isEmpty()) {
-                    lines.add("nothing to do: every server that answers remembers");
-                }
-                return lines;
+                List<String> admitted = await(
+                        tried, command.apply(protocol), Duration.ofMinutes(5).toMillis());
+                return admitted.isEmpty()
+                        ? List.of(nothing)
+                        : admitted.stream().map(name -> name + done).toList();
             } finally {
                 protocol.close();
                 close.run();
@@ -178,16 +201,20 @@ final class Opening {
         });
     }
 
+    private void warn(String line) {
+        System.getLogger("dev.mortise.lock.redlock").log(System.Logger.Level.WARNING, store + ": " + line);
+    }
+
     private interface Use<T> {
         T with(Protocol protocol, Runnable close);
     }
 
-    private <T> T opened(String tried, Use<T> use) {
+    private <T> T opened(String tried, boolean waitForAll, Use<T> use) {
         long timeout = RedlockBackend.nodeTimeout(context, terms.attemptMillis());
         RedisNode.Twins twins = new RedisNode.Twins();
         List<RedisNode> nodes = new ArrayList<>();
         for (Wire wire : wires.apply(timeout)) {
-            nodes.add(new RedisNode(wire, twins));
+            nodes.add(new RedisNode(new CheckedWire(wire, requirements), twins));
         }
         Runnable close = () -> {
             nodes.forEach(node -> node.wire().close());
@@ -195,17 +222,9 @@ final class Opening {
         };
         boolean done = false;
         try {
-            probe.run(tried, nodes);
-            System.Logger logger = System.getLogger("dev.mortise.lock.redlock");
+            new Probe(store, nodes, this::warn).run(tried, waitForAll);
             Protocol protocol = new Protocol(
-                    nodes,
-                    terms,
-                    termsGiven,
-                    context::nanoTime,
-                    Opening::wallMicros,
-                    alarm,
-                    timeout,
-                    line -> logger.log(System.Logger.Level.WARNING, store + ": " + line));
+                    nodes, terms, termsGiven, context::nanoTime, Opening::wallMicros, alarm, timeout, this::warn);
             T result = use.with(protocol, close);
             done = true;
             return result;

@@ -22,8 +22,10 @@ final class PendingReleases {
 
     private final List<Backlog> backlogs = new ArrayList<>();
     private final Quorum quorum;
+    private final Leftovers leftovers;
 
-    PendingReleases(Quorum quorum) {
+    PendingReleases(Quorum quorum, Leftovers leftovers) {
+        this.leftovers = leftovers;
         this.quorum = quorum;
         for (int i = 0; i < quorum.size(); i++) {
             backlogs.add(new Backlog());
@@ -40,9 +42,11 @@ final class PendingReleases {
     }
 
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner) {
-        CompletableFuture<Boolean> released = quorum.node(node).release(name, owner);
+        CompletableFuture<Boolean> released = quorum.node(node).release(name, owner, Long.MAX_VALUE);
+        leftovers.released(owner);
         quorum.then(released, (answer, failure) -> {
             if (answer == null) {
+                leftovers.releaseFailed(owner);
                 enqueue(node, name, owner);
             }
         });
@@ -87,7 +91,7 @@ final class PendingReleases {
         Pending pending = first;
         AtomicBoolean once = new AtomicBoolean();
         Runnable late = quorum.after(2 * quorum.nodeTimeout(), () -> onRetried(node, pending, false, once));
-        quorum.then(quorum.node(node).release(pending.name(), pending.owner()), (answer, failure) -> {
+        quorum.then(quorum.node(node).release(pending.name(), pending.owner(), Long.MAX_VALUE), (answer, failure) -> {
             late.run();
             onRetried(node, pending, answer != null, once);
         });

@@ -23,11 +23,12 @@ import org.jspecify.annotations.Nullable;
 final class Protocol {
 
     private final Quorum quorum;
-    private final TokenSource tokens;
     private final ServerHealth health;
-    private final PendingReleases pending;
-    private final Widening widening;
+    private final Membership membership;
+    private final Recovery recovery;
     private final Bootstrap bootstrap;
+    private final Administration administration;
+    private final Acquisition.Parts parts;
     private final RenewalBatch renewal;
     private final Release release;
 
@@ -51,26 +52,56 @@ final class Protocol {
             long nodeTimeout,
             Consumer<String> log) {
         quorum = new Quorum(nodes, terms, ticker, alarm, nodeTimeout, log);
-        tokens = new TokenSource(quorum, wallMicros);
-        Recovery recovery = new Recovery(quorum, this::onAllLost);
+        TokenSource tokens = new TokenSource(quorum, wallMicros);
+        membership = new Membership(quorum);
+        recovery = new Recovery(quorum, membership, this::onTooFew);
         health = new ServerHealth(tokens, recovery);
-        pending = new PendingReleases(quorum);
-        widening = new Widening(quorum, health, pending);
-        bootstrap = new Bootstrap(quorum, tokens, health, termsGiven);
-        renewal = new RenewalBatch(quorum, recovery, widening);
-        release = new Release(quorum, widening, pending);
+        Leftovers leftovers = new Leftovers();
+        PendingReleases pending = new PendingReleases(quorum, leftovers);
+        Regain regain = new Regain(quorum, tokens, pending);
+        Widening widening = new Widening(quorum, health, pending, regain);
+        bootstrap = new Bootstrap(quorum, tokens, health, membership, termsGiven);
+        administration = new Administration(quorum, bootstrap, membership, recovery);
+        renewal = new RenewalBatch(quorum, health, widening, regain);
+        release = new Release(quorum, widening, pending, regain);
+        parts = new Acquisition.Parts(quorum, tokens, health, widening, pending, leftovers, regain);
     }
 
-    private void onAllLost() {
-        bootstrap.initialiseAgain();
+    private void onTooFew() {
+        bootstrap.restoreInBackground();
     }
 
     CompletableFuture<Void> start() {
-        return bootstrap.start();
+        return bootstrap.start().thenRun(this::watch);
+    }
+
+    /** Reads the servers' state six times per longest lease, so that an idle client also repairs them. */
+    private void watch() {
+        Runnable unused = quorum.after(quorum.terms().longestMillis() * Quorum.MILLI / 6, () -> {
+            if (quorum.isClosed()) {
+                return;
+            }
+            CompletableFuture<Boolean> checked = quorum.survey().thenCompose(survey -> {
+                for (int i = 0; i < quorum.size(); i++) {
+                    health.looked(i, survey.memory(i));
+                }
+                return membership.reconcile(survey);
+            });
+            quorum.then(checked, (changed, failure) -> watch());
+        });
+    }
+
+    /** Completes when this client has tried to readmit every server that it saw without state. */
+    CompletableFuture<Void> recoveryTried() {
+        return recovery.tried();
     }
 
     CompletableFuture<List<String>> repair() {
-        return bootstrap.repair();
+        return administration.initialise();
+    }
+
+    CompletableFuture<List<String>> replace() {
+        return administration.replace();
     }
 
     /** The deployment's terms after {@link #start} has completed; before that, the configured ones. */
@@ -86,9 +117,7 @@ final class Protocol {
      * @param budget how long to go on proposing, in nanoseconds; giving back takes at most the node timeout more
      */
     Acquisition acquire(String name, String owner, long leaseMillis, long budget) {
-        boolean wide = widening.beforeAcquire(owner);
-        Acquisition acquisition =
-                new Acquisition(quorum, tokens, health, widening, pending, name, owner, leaseMillis, budget, wide);
+        Acquisition acquisition = new Acquisition(parts, name, owner, leaseMillis, budget);
         acquisition.start();
         return acquisition;
     }

@@ -1,18 +1,23 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Terms;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.IntFunction;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -25,6 +30,7 @@ final class Quorum {
 
     private final List<? extends Node> nodes;
     private final int n;
+    private final String addresses;
 
     /** The nodes by name, so that clients agree on who is asked first, in whatever order they list them. */
     private final int[] order;
@@ -52,6 +58,10 @@ final class Quorum {
             Consumer<String> log) {
         this.nodes = List.copyOf(nodes);
         this.n = nodes.size();
+        this.addresses = nodes.stream()
+                .map(node -> node.name().toLowerCase(Locale.ROOT))
+                .sorted()
+                .collect(Collectors.joining(","));
         this.majority = n / 2 + 1;
         this.readers = n - majority + 1;
         this.terms = terms;
@@ -68,6 +78,11 @@ final class Quorum {
 
     int size() {
         return n;
+    }
+
+    /** This client's list of the servers, in a canonical form. */
+    String addresses() {
+        return addresses;
     }
 
     int majority() {
@@ -123,6 +138,14 @@ final class Quorum {
     /** The safety margin of a lease in nanoseconds: 1 % for clock drift, and 2 ms for clock resolution. */
     static long margin(long leaseMillis) {
         return leaseMillis * MILLI / 100 + 2 * MILLI;
+    }
+
+    /**
+     * The time after which no attempt can still count a vote from before a data loss. It runs on the client's ticker,
+     * because a step of the server's clock could shorten it.
+     */
+    long settling() {
+        return terms.attemptMillis() * MILLI + margin(terms.attemptMillis());
     }
 
     static int spared(int[] asked) {
@@ -217,46 +240,61 @@ final class Quorum {
     }
 
     /**
-     * Reads the state of all servers except {@code without}. Each element is a {@link Memory} or a failure text.
+     * Reads the state of all servers except {@code without}. Never fails.
      *
-     * @param enough completes early when this many servers have data
+     * @param enough when it holds, the remaining servers get only {@code grace} more nanoseconds
      */
-    CompletableFuture<List<Object>> memories(int without, int enough) {
-        CompletableFuture<List<Object>> result = new CompletableFuture<>();
-        Object[] found = new Object[n];
-        int[] open = {without < 0 ? n : n - 1};
-        int[] remember = new int[1];
-        Runnable end = () -> {
-            List<Object> all = new ArrayList<>(n);
-            synchronized (found) {
-                for (int i = 0; i < n; i++) {
-                    all.add(found[i] == null ? i == without ? "not asked" : noAnswer() : found[i]);
-                }
+    CompletableFuture<Survey> survey(int without, Predicate<Survey> enough, long grace) {
+        CompletableFuture<Survey> result = new CompletableFuture<>();
+        List<Survey.Reading> readings = new ArrayList<>();
+        for (int i = 0; i < n; i++) {
+            readings.add(new Survey.Reading(nodes.get(i).name(), null, i == without ? "not asked" : noAnswer()));
+        }
+        Supplier<Survey> soFar = () -> {
+            synchronized (readings) {
+                return new Survey(readings);
             }
-            result.complete(all);
         };
-        Runnable timer = alarm.after(nodeTimeout, end);
+        Runnable timer = alarm.after(nodeTimeout, () -> result.complete(soFar.get()));
+        then(result, (survey, failure) -> timer.run());
+        AtomicInteger open = new AtomicInteger(without < 0 ? n : n - 1);
         for (int i = 0; i < n; i++) {
             if (i == without) {
                 continue;
             }
             int node = i;
-            then(nodes.get(i).memory(), (memory, failure) -> {
-                boolean last;
-                synchronized (found) {
-                    if (found[node] != null) {
-                        return;
-                    }
-                    found[node] = memory == null ? Failures.why(failure) : memory;
-                    remember[0] += memory != null && !memory.lost() ? 1 : 0;
-                    last = --open[0] == 0 || remember[0] >= enough;
+            then(nodes.get(i).memory(addresses), (memory, failure) -> {
+                synchronized (readings) {
+                    readings.set(node, new Survey.Reading(nodes.get(node).name(), memory, Failures.why(failure)));
                 }
-                if (last) {
-                    timer.run();
-                    end.run();
+                boolean last = open.decrementAndGet() == 0;
+                if (last || enough.test(soFar.get())) {
+                    then(later(last ? 0 : grace), (x, never) -> result.complete(soFar.get()));
                 }
             });
         }
+        return result;
+    }
+
+    /** Waits for all servers, up to the node timeout. */
+    CompletableFuture<Survey> survey() {
+        return survey(-1, survey -> false, 0);
+    }
+
+    /** Sends a request to these servers, and returns the names of those that agree within the node timeout. */
+    CompletableFuture<List<String>> agreeing(List<Integer> those, IntFunction<CompletableFuture<Boolean>> call) {
+        CompletableFuture<List<String>> result = new CompletableFuture<>();
+        List<String> agreed = new CopyOnWriteArrayList<>();
+        List<CompletableFuture<?>> calls = new ArrayList<>();
+        for (int node : those) {
+            calls.add(call.apply(node)
+                    .thenApply(yes -> yes && agreed.add(nodes.get(node).name())));
+        }
+        Runnable timer = alarm.after(nodeTimeout, () -> result.complete(List.copyOf(agreed)));
+        all(calls, () -> {
+            timer.run();
+            result.complete(List.copyOf(agreed));
+        });
         return result;
     }
 

@@ -1,130 +1,107 @@
 package dev.mortise.lock.redlock;
 
-import static dev.mortise.lock.redlock.Quorum.MILLI;
-
-import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Terms;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Readmits a server that has lost its data, with a token floor read from a quorum of the others. Thread-safe. */
+/** Readmits a member that has lost its state, with a token floor read from a quorum of the others. Thread-safe. */
 final class Recovery {
     private final @Nullable Sighting[] sightings;
     private final Quorum quorum;
-    private final Runnable onAllLost;
+    private final Membership membership;
+    private final Runnable onTooFew;
 
-    Recovery(Quorum quorum, Runnable onAllLost) {
+    /** Calls {@code onTooFew} when all servers respond and too few of them have valid state. */
+    Recovery(Quorum quorum, Membership membership, Runnable onTooFew) {
         this.quorum = quorum;
-        this.onAllLost = onAllLost;
+        this.membership = membership;
+        this.onTooFew = onTooFew;
         sightings = new Sighting[quorum.size()];
     }
 
-    /** A server's loss of memory, as this client knows it. */
+    /** A server's loss of state, as this client knows it. */
     private static final class Sighting {
+        private final CompletableFuture<Boolean> firstTry = new CompletableFuture<>();
         private final String mark;
-        private final long first;
-        private boolean joining;
+        private boolean joining = true;
         private long tried;
 
-        Sighting(String mark, long first) {
+        Sighting(String mark) {
             this.mark = mark;
-            this.first = first;
-            this.tried = first;
         }
     }
 
     /**
-     * The time after which no attempt can still count a vote from before the data loss. It runs on the client's
-     * ticker, because a step of the server's clock could shorten it.
+     * Handles a server's report of data loss. The server is readmitted after {@link Quorum#settling}, and later reports
+     * retry that.
+     *
+     * @return completes after the first try
      */
-    private long settling() {
-        long attempt = quorum.terms().attemptMillis();
-        return attempt * MILLI + Quorum.margin(attempt);
-    }
-
-    /** Handles a server's report of data loss. The server is readmitted after {@link #settling}. */
-    void sighted(int node, String mark) {
-        long now = quorum.now();
+    CompletableFuture<?> sighted(int node, String mark) {
         Sighting sighting;
+        boolean isNew;
         synchronized (this) {
-            sighting = sightings[node];
-            if (sighting != null && sighting.mark.equals(mark)) {
-                if (now - sighting.first < settling() || now - sighting.tried < quorum.nodeTimeout()) {
-                    return;
-                }
-            } else {
-                sighting = new Sighting(mark, now);
-                sightings[node] = sighting;
-            }
-        }
-        Sighting known = sighting;
-        if (known.first == now) {
-            Runnable unused = quorum.after(settling(), () -> join(node, known));
-        } else {
-            join(node, known);
-        }
-    }
-
-    private void join(int node, Sighting sighting) {
-        synchronized (this) {
-            if (quorum.isClosed() || sightings[node] != sighting || sighting.joining) {
-                return;
+            Sighting known = sightings[node];
+            isNew = known == null || !known.mark.equals(mark);
+            sighting = known == null || isNew ? new Sighting(mark) : known;
+            if (!isNew && (sighting.joining || quorum.now() - sighting.tried < quorum.nodeTimeout())) {
+                return sighting.firstTry;
             }
             sighting.joining = true;
-            sighting.tried = quorum.now();
+            sightings[node] = sighting;
         }
         // Every read is sent after the wait.
-        quorum.then(quorum.memories(node, quorum.readers()), (found, failure) -> {
-            if (found == null) {
-                return; // memories() never fails.
-            }
-            long floor = 0;
-            int remember = 0;
-            int lost = 0;
-            Terms common = null;
-            boolean differ = false;
-            for (Object each : found) {
-                if (each instanceof Memory memory) {
-                    Terms its = memory.terms();
-                    if (memory.lost()) {
-                        lost++;
-                    } else if (its == null) {
-                        differ = true;
-                    } else {
-                        remember++;
-                        floor = Math.max(floor, memory.high());
-                        differ |= common != null && !common.equals(its);
-                        common = its;
+        quorum.then(
+                quorum.later(isNew ? quorum.settling() : 0).thenCompose(x -> join(node, sighting)), (x, failure) -> {
+                    synchronized (this) {
+                        sighting.joining = false;
+                        sighting.tried = quorum.now();
                     }
-                }
+                    sighting.firstTry.complete(true);
+                });
+        return sighting.firstTry;
+    }
+
+    /** Completes when every loss that was seen has had one try. */
+    synchronized CompletableFuture<Void> tried() {
+        return CompletableFuture.allOf(Arrays.stream(sightings)
+                .filter(Objects::nonNull)
+                .map(sighting -> Objects.requireNonNull(sighting).firstTry)
+                .toArray(CompletableFuture<?>[]::new));
+    }
+
+    private CompletableFuture<?> join(int node, Sighting sighting) {
+        synchronized (this) {
+            if (quorum.isClosed() || sightings[node] != sighting) {
+                return CompletableFuture.completedFuture(false);
             }
-            if (remember < quorum.readers() || differ || common == null) {
-                synchronized (this) {
-                    sighting.joining = false;
+        }
+        return quorum.survey(node, this::suffices, 0).thenCompose(survey -> {
+            Terms terms = survey.terms();
+            if (terms == null || !suffices(survey)) {
+                if (survey.members() < quorum.readers() && survey.answers() == quorum.size() - 1) {
+                    onTooFew.run();
                 }
-                if (lost == quorum.size() - 1) {
-                    onAllLost.run();
-                }
-                return;
+                return CompletableFuture.completedFuture(false);
             }
-            Runnable late = quorum.after(quorum.nodeTimeout(), () -> {
-                synchronized (this) {
-                    sighting.joining = false;
-                }
-            });
-            quorum.then(quorum.node(node).join(sighting.mark, common, floor, false), (joined, silence) -> {
-                late.run();
-                synchronized (this) {
-                    sighting.joining = false;
-                    if (joined != null && sightings[node] == sighting) {
-                        sightings[node] = null;
-                    }
-                }
-                if (joined != null && joined) {
-                    quorum.log(quorum.node(node).name()
-                            + " had lost its memory; it votes again within the longest lease of "
-                            + quorum.terms().longestMillis() + " ms");
-                }
-            });
+            Node.Roster roster = membership.roster(survey.generation());
+            return quorum.agreeing(
+                            List.of(node),
+                            any -> quorum.node(node)
+                                    .join(sighting.mark, terms, survey.high(), survey.admission(), roster))
+                    .thenApply(joined -> {
+                        joined.forEach(
+                                name -> quorum.log(name + " had no lock state; it votes within the longest lease of "
+                                        + terms.longestMillis() + " ms"));
+                        return true;
+                    });
         });
+    }
+
+    private boolean suffices(Survey survey) {
+        return survey.members() >= quorum.readers() && survey.isListed();
     }
 }

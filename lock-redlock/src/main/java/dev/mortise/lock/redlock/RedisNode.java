@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
@@ -15,7 +16,7 @@ import java.util.function.Function;
 final class RedisNode implements Node {
 
     /** Claims renewed by one script, which keeps its server busy for about a millisecond. */
-    private static final int BATCH = 1000;
+    static final int BATCH = 1000;
 
     private final Wire wire;
     private final Twins twins;
@@ -82,19 +83,20 @@ final class RedisNode implements Node {
                             answer,
                             Long.parseLong(text(a, 3)),
                             number(a, 4),
-                            answer == Answer.OTHER_TERMS ? StoredLayout.shown(detail) : detail);
+                            answer == Answer.OTHER_TERMS ? StoredLayout.shown(detail) : detail,
+                            number(a, 6));
                 });
         return vote.whenComplete((v, failure) -> proposing.remove(p.owner()));
     }
 
     @Override
-    public CompletableFuture<Boolean> release(String name, String owner) {
+    public CompletableFuture<Boolean> release(String name, String owner, long upTo) {
         // A proposal of this owner that the server did not know the script for is not sent once more, behind this.
         proposing.computeIfPresent(owner, (o, still) -> false);
         return call(
                 Script.RELEASE,
                 List.of(StoredLayout.META, StoredLayout.lock(name)),
-                List.of(owner),
+                List.of(owner, String.valueOf(upTo)),
                 () -> true,
                 a -> number(a, 2) == 1);
     }
@@ -102,69 +104,101 @@ final class RedisNode implements Node {
     @Override
     public CompletableFuture<Renewed> renew(List<Kept> kept) {
         if (kept.size() <= BATCH) {
-            return renewSome(kept);
+            return callForClaims(Script.RENEW, List.of(), kept);
         }
         List<CompletableFuture<Renewed>> parts = new ArrayList<>();
         for (int from = 0; from < kept.size(); from += BATCH) {
-            parts.add(renewSome(kept.subList(from, Math.min(kept.size(), from + BATCH))));
+            parts.add(callForClaims(Script.RENEW, List.of(), kept.subList(from, Math.min(kept.size(), from + BATCH))));
         }
         CompletableFuture<Void> all = CompletableFuture.allOf(parts.toArray(CompletableFuture[]::new));
         return all.thenApply(x -> {
             List<Boolean> live = new ArrayList<>(kept.size());
+            long generation = parts.get(0).join().generation();
             for (CompletableFuture<Renewed> part : parts) {
                 Renewed some = part.join();
                 if (some.mark() != null) {
                     return some;
                 }
+                if (some.generation() != generation) {
+                    throw new CompletionException(new Silence("its generation changed meanwhile", true, null));
+                }
                 live.addAll(some.live());
             }
-            return new Renewed(null, live);
+            return new Renewed(null, live, generation, 0);
         });
     }
 
-    private CompletableFuture<Renewed> renewSome(List<Kept> kept) {
-        List<String> keys = new ArrayList<>(kept.size() + 1);
-        List<String> arguments = new ArrayList<>(2 * kept.size());
+    @Override
+    public CompletableFuture<Renewed> regain(List<Kept> kept, TokenSource.Choice ballot, boolean create) {
+        return callForClaims(
+                Script.REGAIN,
+                List.of(String.valueOf(ballot.token()), String.valueOf(ballot.aheadMicros()), create ? "1" : "0"),
+                kept);
+    }
+
+    private CompletableFuture<Renewed> callForClaims(Script script, List<String> first, List<Kept> kept) {
+        List<String> keys = new ArrayList<>(2 * kept.size() + 1);
+        List<String> arguments = new ArrayList<>(first);
         keys.add(StoredLayout.META);
         for (Kept each : kept) {
             keys.add(StoredLayout.lock(each.name()));
+            keys.add(StoredLayout.fence(each.name()));
             arguments.add(each.owner() + " " + each.token());
             arguments.add(String.valueOf(each.leaseMillis()));
         }
-        return call(Script.RENEW, keys, arguments, () -> true, a -> {
+        return call(script, keys, arguments, () -> true, a -> {
             String mark = text(a, 2);
             if (!mark.isEmpty()) {
-                return new Renewed(mark, List.of());
+                return new Renewed(mark, List.of(), 0, 0);
             }
             String live = text(a, 3);
             List<Boolean> each = new ArrayList<>(kept.size());
             for (int i = 0; i < kept.size(); i++) {
                 each.add(live.charAt(i) == '1');
             }
-            return new Renewed(null, each);
+            return new Renewed(null, each, number(a, 4), number(a, 5));
         });
     }
 
     @Override
-    public CompletableFuture<Memory> memory() {
-        return call(Script.MEMORY, List.of(StoredLayout.META), List.of(), () -> true, a -> {
+    public CompletableFuture<Memory> memory(String addresses) {
+        return call(Script.MEMORY, List.of(StoredLayout.META), List.of(addresses), () -> true, a -> {
             String mark = text(a, 2);
             return new Memory(
                     mark.isEmpty() ? null : mark,
-                    Long.parseLong(text(a, 3)),
-                    Long.parseLong(text(a, 4)),
-                    Long.parseLong(text(a, 5)),
-                    Long.parseLong(text(a, 6)),
-                    StoredLayout.terms(text(a, 7)));
+                    number(a, 3),
+                    number(a, 4),
+                    number(a, 5),
+                    number(a, 6),
+                    StoredLayout.terms(text(a, 7)),
+                    number(a, 8),
+                    number(a, 9) == 1,
+                    number(a, 10) == 1);
         });
     }
 
     @Override
-    public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, boolean atOnce) {
+    public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster) {
         return call(
                 Script.JOIN,
                 List.of(StoredLayout.META),
-                List.of(mark, String.valueOf(floor), StoredLayout.stored(terms), atOnce ? "1" : "0"),
+                List.of(
+                        mark,
+                        String.valueOf(floor),
+                        StoredLayout.stored(terms),
+                        admission.name(),
+                        String.valueOf(roster.generation()),
+                        roster.addresses()),
+                () -> true,
+                a -> number(a, 2) == 1);
+    }
+
+    @Override
+    public CompletableFuture<Boolean> enrol(Roster roster) {
+        return call(
+                Script.ENROL,
+                List.of(StoredLayout.META),
+                List.of(String.valueOf(roster.generation()), roster.addresses()),
                 () -> true,
                 a -> number(a, 2) == 1);
     }
@@ -181,18 +215,9 @@ final class RedisNode implements Node {
         });
     }
 
-    /** What kind of server it is: the lines of INFO. */
-    CompletableFuture<Map<String, String>> info() {
-        return call(Script.PROBE, List.of(StoredLayout.META), List.of(), () -> true, a -> {
-            Map<String, String> info = new HashMap<>();
-            for (String line : text(a, 2).split("\r\n", -1)) {
-                int colon = line.indexOf(':');
-                if (colon > 0) {
-                    info.put(line.substring(0, colon), line.substring(colon + 1));
-                }
-            }
-            return info;
-        });
+    /** Completes when the server has passed the checks of its {@link CheckedWire} and is no other node's server. */
+    CompletableFuture<Boolean> probe() {
+        return call(Script.PROBE, List.of(), List.of(), () -> true, a -> true);
     }
 
     // -------------------------------------------------------------------------------------------------
@@ -270,7 +295,7 @@ final class RedisNode implements Node {
                 Optional<RedisNode> twin = twins.claim(this, its);
                 if (twin.isPresent()) {
                     result.completeExceptionally(
-                            new Silence("is the same server as " + twin.get().name(), true, null));
+                            new Silence(Failures.TWIN + twin.get().name() + "; name independent servers", true, null));
                     return;
                 }
             }

@@ -26,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
 
 /** The {@link Protocol} as a backend: blocks on its futures, and says in words what it answers. */
 final class RedlockBackend implements LockBackend, ServerVersions {
@@ -128,11 +129,29 @@ final class RedlockBackend implements LockBackend, ServerVersions {
             throw new InterruptedException();
         }
         long start = context.nanoTime();
-        Acquisition acquisition =
-                protocol.acquire(claim.name(), claim.owner(), lease, nanos(context.callTimeout()) / 2);
-        Outcome outcome;
+        Resends resends = new Resends(context, protocol.terms());
+        Outcome outcome = null;
+        while (outcome == null) {
+            try {
+                outcome = attempt(tried, claim, lease, resends.limit());
+            } catch (LockStoreException e) {
+                resends.retryOrThrow(e, closed);
+            }
+        }
+        if (outcome instanceof Outcome.Granted granted) {
+            long before = roundTrip;
+            roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
+            return Attempt.granted(claim.granted(Duration.ofMillis(lease), granted.token(), granted.since()));
+        }
+        long rest = ((Outcome.Held) outcome).restMillis();
+        return rest < 0 ? Attempt.held(pause()) : Attempt.held(pause(), Duration.ofMillis(rest));
+    }
+
+    /** A repeated attempt finds the keys of an earlier one, and gets the same token. */
+    private Outcome attempt(String tried, Claim claim, long lease, Deadline limit) throws InterruptedException {
+        Acquisition acquisition = protocol.acquire(claim.name(), claim.owner(), lease, limit.left() / 2);
         try {
-            outcome = acquisition.outcome().get(nanos(context.callTimeout()), TimeUnit.NANOSECONDS);
+            return acquisition.outcome().get(limit.left(), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
             undo(acquisition, claim);
             throw e;
@@ -143,13 +162,6 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         } catch (ExecutionException e) {
             throw failure(tried, e);
         }
-        if (outcome instanceof Outcome.Granted granted) {
-            long before = roundTrip;
-            roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
-            return Attempt.granted(claim.granted(Duration.ofMillis(lease), granted.token(), granted.since()));
-        }
-        long rest = ((Outcome.Held) outcome).restMillis();
-        return rest < 0 ? Attempt.held(pause()) : Attempt.held(pause(), Duration.ofMillis(rest));
     }
 
     private Duration pause() {
@@ -190,7 +202,8 @@ final class RedlockBackend implements LockBackend, ServerVersions {
             kept.add(new Kept(grant.name(), grant.owner(), grant.token(), lease));
             deadlines[i] = grant.since() + lease * 1_000_000 - Quorum.margin(lease);
         }
-        RenewalBatch.Result renewal = await(tried, protocol.renew(kept, deadlines));
+        RenewalBatch.Result renewal =
+                call(tried, new Resends(context, protocol.terms()), () -> protocol.renew(kept, deadlines));
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         for (int i = 0; i < deadlines.length; i++) {
@@ -208,14 +221,20 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     public boolean release(Claim claim) {
         String tried = "release " + Claim.printable(claim.name());
         requireOpen(tried);
-        return await(tried, protocol.release(claim.name(), claim.owner()));
+        Resends resends = new Resends(context, protocol.terms());
+        boolean ended = call(tried, resends, () -> protocol.release(claim.name(), claim.owner()));
+        if (!ended) {
+            // An unanswered request may have removed the keys, so this does not show that the lease was lost.
+            resends.throwIfInDoubt();
+        }
+        return ended;
     }
 
     @Override
     public Optional<Holder> holder(String name) {
         String tried = "holder " + Claim.printable(Claim.requireName(name));
         requireOpen(tried);
-        return await(tried, protocol.holder(name))
+        return call(tried, new Resends(context, protocol.terms()), () -> protocol.holder(name))
                 .map(look -> Holder.of(look.owner(), look.token(), Duration.ofMillis(Math.max(0, look.restMillis()))));
     }
 
@@ -223,14 +242,34 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     public void close() {
         if (!closed) {
             closed = true;
+            finishRecovery();
             protocol.close();
             onClose.run();
         }
     }
 
-    /** Waits for something that the protocol ends by itself; through interrupts, which belong to acquire. */
-    private <T> T await(String tried, CompletableFuture<T> future) {
+    /** Without this, short-lived clients would never readmit a restarted server. */
+    private void finishRecovery() {
         try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+            deadline.await(protocol.recoveryTried());
+        } catch (ExecutionException | InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private <T> T call(String tried, Resends resends, Supplier<CompletableFuture<T>> request) {
+        while (true) {
+            try {
+                return await(tried, request.get(), resends.limit());
+            } catch (LockStoreException e) {
+                resends.retryOrThrow(e, closed);
+            }
+        }
+    }
+
+    /** Waits for something that the protocol ends by itself; through interrupts, which belong to acquire. */
+    private <T> T await(String tried, CompletableFuture<T> future, Deadline limit) {
+        try (Deadline deadline = Deadline.uninterruptible(Duration.ofNanos(Math.max(0, limit.left())))) {
             T result = deadline.await(future);
             if (result == null) {
                 throw new LockStoreException(

@@ -46,12 +46,16 @@ public final class RedlockLocks {
      * that, and need two threads instead of some 250.
      *
      * @param clients an odd number from 3 to 9
-     * @param options {@code attempt} and {@code longest-lease}, as in a URI; the same for all clients of a deployment
+     * @param options {@code attempt}, {@code longest-lease} and {@code accept-eviction}, as in a URI
      * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
      * @throws IllegalArgumentException if clients or options make no sense
      * @throws dev.mortise.lock.LockStoreException if the servers cannot be used; says what to do
      */
     public static LockBackend over(List<RedissonClient> clients, Map<String, String> options, BackendContext context) {
+        return Libraries.using(() -> open(clients, options, context));
+    }
+
+    private static LockBackend open(List<RedissonClient> clients, Map<String, String> options, BackendContext context) {
         List<Wire> wires = new ArrayList<>();
         StringJoiner store = new StringJoiner(",", "redlock://", "");
         for (RedissonClient client : clients) {
@@ -60,12 +64,15 @@ public final class RedlockLocks {
             store.add(wire.name());
         }
         Opening.requireCount(wires.size(), "the list of clients");
+        List<String> known = List.of(Opening.ATTEMPT.name(), Opening.LONGEST.name(), Opening.ACCEPT_EVICTION.name());
         for (String name : options.keySet()) {
-            if (!name.equals(Opening.ATTEMPT.name()) && !name.equals(Opening.LONGEST.name())) {
-                throw new IllegalArgumentException("unknown option " + Claim.printable(name) + "; known: "
-                        + Opening.ATTEMPT.name() + ", " + Opening.LONGEST.name());
+            if (!known.contains(name)) {
+                throw new IllegalArgumentException(
+                        "unknown option " + Claim.printable(name) + "; known: " + String.join(", ", known));
             }
         }
+        boolean acceptEviction = Opening.ACCEPT_EVICTION.parse(
+                options.getOrDefault(Opening.ACCEPT_EVICTION.name(), Opening.ACCEPT_EVICTION.fallback()));
         Duration attempt =
                 Opening.ATTEMPT.parse(options.getOrDefault(Opening.ATTEMPT.name(), Opening.ATTEMPT.fallback()));
         Duration longest =
@@ -74,7 +81,8 @@ public final class RedlockLocks {
         return new Opening(
                         store.toString(),
                         Opening.terms(attempt, longest),
-                        !options.isEmpty(),
+                        options.containsKey(Opening.ATTEMPT.name()) || options.containsKey(Opening.LONGEST.name()),
+                        acceptEviction,
                         context,
                         timer.alarm(),
                         timeout -> wires,
@@ -97,13 +105,30 @@ public final class RedlockLocks {
      * @throws dev.mortise.lock.LockStoreException if fewer than a majority of the servers answer, or they differ
      */
     public static List<String> initialise(String uri, Map<String, String> options) {
+        return Libraries.using(() -> opening(uri, options).initialise());
+    }
+
+    /**
+     * Replaces a server while locks are held. The servers that the URI names become the members, and any other loses its
+     * vote at once. A new server votes one longest lease after this returns. The call may be repeated after a failure.
+     *
+     * @param uri the new list: as long as the old one, with a majority of the old members and otherwise empty servers
+     * @param options more options of the URI, {@code user} and {@code password} among them
+     * @return what was done, a line for each server
+     * @throws IllegalArgumentException if URI or options make no sense
+     * @throws dev.mortise.lock.LockStoreException if a listed server does not respond, or the list is not as described
+     */
+    public static List<String> replace(String uri, Map<String, String> options) {
+        return Libraries.using(() -> opening(uri, options).replace());
+    }
+
+    private static Opening opening(String uri, Map<String, String> options) {
         StoreUri parsed = new StoreAddress(uri, options, Providers.find()).withSecrets();
         for (String name : parsed.options().keySet()) {
             if (Opening.OPTIONS.stream().noneMatch(o -> o.name().equals(name))) {
                 throw new IllegalArgumentException("unknown option " + Claim.printable(name));
             }
         }
-        return Opening.of(parsed, BackendContext.of(System::nanoTime, CALL_TIMEOUT))
-                .initialise();
+        return Opening.of(parsed, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
     }
 }

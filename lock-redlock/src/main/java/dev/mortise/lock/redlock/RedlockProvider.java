@@ -27,6 +27,6 @@ public final class RedlockProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        return Opening.of(uri, context).open();
+        return Libraries.using(() -> Opening.of(uri, context).open());
     }
 }

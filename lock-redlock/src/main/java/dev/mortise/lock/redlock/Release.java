@@ -9,8 +9,10 @@ final class Release {
     private final Quorum quorum;
     private final Widening widening;
     private final PendingReleases pending;
+    private final Regain regain;
 
-    Release(Quorum quorum, Widening widening, PendingReleases pending) {
+    Release(Quorum quorum, Widening widening, PendingReleases pending, Regain regain) {
+        this.regain = regain;
         this.quorum = quorum;
         this.widening = widening;
         this.pending = pending;
@@ -23,6 +25,7 @@ final class Release {
      */
     CompletableFuture<Boolean> release(String name, String owner) {
         CompletableFuture<Boolean> result = new CompletableFuture<>();
+        regain.released(owner);
         int[] asked = widening.beforeRelease(owner);
         int never = asked == null ? 0 : Quorum.spared(asked);
         int[] removed = new int[1];

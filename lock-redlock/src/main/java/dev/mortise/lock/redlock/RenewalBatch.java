@@ -11,13 +11,15 @@ import org.jspecify.annotations.Nullable;
 /** Renews claims at all servers. A claim is live if a majority renews it, and ended if a majority no longer can. */
 final class RenewalBatch {
     private final Quorum quorum;
-    private final Recovery recovery;
+    private final ServerHealth health;
     private final Widening widening;
+    private final Regain regain;
 
-    RenewalBatch(Quorum quorum, Recovery recovery, Widening widening) {
+    RenewalBatch(Quorum quorum, ServerHealth health, Widening widening, Regain regain) {
         this.quorum = quorum;
-        this.recovery = recovery;
+        this.health = health;
         this.widening = widening;
+        this.regain = regain;
     }
 
     /** What is known of a claim after a renewal. */
@@ -40,45 +42,27 @@ final class RenewalBatch {
         // A server that never saw the claim would vote that it has ended.
         widening.beforeRenewal(kept);
         long since = quorum.now();
-        int[] yes = new int[kept.size()];
-        int[] no = new int[kept.size()];
-        quorum.gather(null, node -> quorum.node(node).renew(kept), new Quorum.Counting<Renewed>() {
+        Confirmations votes = new Confirmations(quorum, kept.size());
+        quorum.gather(null, node -> renewAt(node, kept, since), new Quorum.Counting<Renewed>() {
             @Override
             public void on(int node, Renewed answer) {
-                String mark = answer.mark();
-                if (mark != null) {
-                    // The server may still have the keys and rejoin, so this is no vote.
-                    recovery.sighted(node, mark);
-                    return;
-                }
-                for (int i = 0; i < yes.length; i++) {
-                    if (answer.live().get(i)) {
-                        yes[i]++;
-                    } else {
-                        no[i]++;
-                    }
-                }
+                votes.add(answer);
             }
 
             @Override
             public boolean decided() {
-                for (int i = 0; i < yes.length; i++) {
-                    if (yes[i] < quorum.majority() && no[i] <= quorum.size() - quorum.majority()) {
-                        return false;
-                    }
-                }
-                return true;
+                return votes.areAllDecided();
             }
 
             @Override
             public void end(int answers, @Nullable StoreFailure silence) {
-                List<State> states = new ArrayList<>(yes.length);
+                List<State> states = new ArrayList<>(kept.size());
                 boolean known = false;
                 long now = quorum.now();
-                for (int i = 0; i < yes.length; i++) {
-                    State state = yes[i] >= quorum.majority() && now - deadlines[i] < 0
+                for (int i = 0; i < kept.size(); i++) {
+                    State state = votes.isConfirmed(i) && now - deadlines[i] < 0
                             ? State.LIVE
-                            : no[i] > quorum.size() - quorum.majority() ? State.ENDED : State.UNKNOWN;
+                            : votes.isDenied(i) ? State.ENDED : State.UNKNOWN;
                     known |= state != State.UNKNOWN;
                     states.add(state);
                 }
@@ -90,5 +74,21 @@ final class RenewalBatch {
             }
         });
         return result;
+    }
+
+    /** Acts on the response even if it comes after the decision. */
+    private CompletableFuture<Renewed> renewAt(int node, List<Kept> kept, long since) {
+        return quorum.node(node).renew(kept).thenApply(response -> {
+            String mark = response.mark();
+            if (mark != null) {
+                health.lost(node, mark);
+            }
+            for (int i = 0; i < response.live().size(); i++) {
+                if (!response.live().get(i)) {
+                    regain.missing(node, kept.get(i), since);
+                }
+            }
+            return response;
+        });
     }
 }

@@ -12,9 +12,11 @@ import java.util.HexFormat;
 enum Script {
     PROPOSE,
     RENEW,
+    REGAIN,
     RELEASE,
     MEMORY,
     JOIN,
+    ENROL,
     LOOK,
     PROBE;
 
@@ -26,12 +28,13 @@ enum Script {
 
     Script() {
         String body = read(name().toLowerCase(java.util.Locale.ROOT));
-        text = standsAlone() ? body : Head.TEXT + body;
+        text = Head.CALL + (standsAlone() ? "" : Head.TEXT) + body;
         sha = sha(text);
     }
 
     /** What stands in front of each. In a class of its own, because an enum's constants come before its statics. */
     private static final class Head {
+        static final String CALL = read("call");
         static final String TEXT = read("common");
     }
 

@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Vote;
+import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,11 +32,15 @@ final class ServerHealth {
                 tokens.see(vote.fence());
                 tokens.distrustWallClock();
             }
-            case NO_MEMORY -> recovery.sighted(node, vote.detail());
+            case NO_MEMORY -> lost(node, vote.detail());
             // An accepted token counts only once granted. Otherwise it would be proposed again to servers that find it
             // too far ahead.
             case OK, MINE, OTHER_TERMS -> {}
         }
+    }
+
+    void lost(int node, String mark) {
+        Future<?> unused = recovery.sighted(node, mark);
     }
 
     void doubt(int node, boolean is) {
@@ -50,7 +55,7 @@ final class ServerHealth {
     void looked(int node, @Nullable Memory memory) {
         String mark = memory == null ? null : memory.mark();
         if (mark != null) {
-            recovery.sighted(node, mark);
+            lost(node, mark);
         }
         if (memory == null || mark != null) {
             doubt(node, true); // Until it votes.

@@ -27,7 +27,11 @@ final class TokenSource {
         this.wallMicros = wallMicros;
     }
 
-    record Choice(long token, long aheadMicros) {}
+    record Choice(long token, long aheadMicros) {
+        Choice above(long earlier) {
+            return token > earlier ? this : new Choice(earlier + 1, 2 * AHEAD_MICROS);
+        }
+    }
 
     /** Records a token that a server reported. */
     void see(long token) {

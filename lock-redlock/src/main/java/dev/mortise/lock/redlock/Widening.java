@@ -44,8 +44,10 @@ final class Widening {
     private final Quorum quorum;
     private final ServerHealth health;
     private final PendingReleases pending;
+    private final Regain regain;
 
-    Widening(Quorum quorum, ServerHealth health, PendingReleases pending) {
+    Widening(Quorum quorum, ServerHealth health, PendingReleases pending, Regain regain) {
+        this.regain = regain;
         this.quorum = quorum;
         this.health = health;
         this.pending = pending;
@@ -161,8 +163,8 @@ final class Widening {
     }
 
     /**
-     * Sends the very same proposal to those who have not got it. Whatever they answer, the grant stands; one that knows a
-     * larger token by now refuses, as it would have if the proposal had been slow.
+     * Sends the very same proposal to those who have not got it. Whatever they answer, the grant stands; one that refuses
+     * is left to {@link Regain}.
      */
     private void widen(Narrow claim) {
         Proposal proposal = claim.proposal;
@@ -185,6 +187,9 @@ final class Widening {
                 quorum.then(quorum.node(i).propose(proposal), (vote, failure) -> {
                     if (vote != null) {
                         health.learn(node, vote);
+                        if (vote.answer().lacksKey()) {
+                            regain.missing(node, proposal.kept(proposal.token()), claim.since);
+                        }
                     }
                     health.doubt(node, vote == null || !vote.answer().votes());
                 });
@@ -219,7 +224,8 @@ final class Widening {
         for (int i = 0; i < quorum.size(); i++) {
             if (asked[i] == 0) {
                 int node = i;
-                quorum.then(quorum.node(i).memory(), (memory, failure) -> health.looked(node, memory));
+                quorum.then(
+                        quorum.node(i).memory(quorum.addresses()), (memory, failure) -> health.looked(node, memory));
             }
         }
     }

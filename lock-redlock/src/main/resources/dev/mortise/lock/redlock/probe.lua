@@ -1,4 +1,4 @@
 -- What kind of server this is.
 --
 -- Returns  call, run, INFO
-return {ARGV[1], run, redis.call('INFO')}
+return {ARGV[1], run, call('INFO')}

@@ -3,14 +3,15 @@
 -- KEYS  2 lock, 3 fence
 -- ARGV  2 owner, 3 token, 4 lease in ms, 5 '1' if a key of this owner is from an earlier round of the same attempt,
 --       6 how far ahead of the clock the token may be in microseconds, 7 terms
--- Returns  call, run, answer, fence, rest in ms, detail: see Node.Answer
-local m = redis.call('HMGET', KEYS[1], 'run', 'high', 'floor', 'ready', 'terms', 'past', 'pastAt')
+-- Returns  call, run, answer, fence, rest in ms, detail, generation: see Node.Vote
+local m = call('HMGET', KEYS[1], 'run', 'high', 'floor', 'ready', 'terms', 'past', 'pastAt', 'gen')
+local gen = m[8] or '0'
 if m[1] ~= run then
-  return {ARGV[1], run, 'NO_MEMORY', '0', 0, mark()}
+  return {ARGV[1], run, 'NO_MEMORY', '0', 0, mark(), '0'}
 end
 local longest = tonumber(string.match(m[5], '^%d+ %d+ (%d+)$'))
 if m[5] ~= ARGV[7] or tonumber(ARGV[4]) > longest then
-  return {ARGV[1], run, 'OTHER_TERMS', '0', 0, m[5]}
+  return {ARGV[1], run, 'OTHER_TERMS', '0', 0, m[5], gen}
 end
 
 -- Where the name has no fence, its last token was accepted more than a day ago, if ever: what high was half a day ago stands
@@ -18,9 +19,9 @@ end
 local past = m[6]
 if not past or now < tonumber(m[7]) or now - m[7] > 43200000000 then
   past = m[2]
-  redis.call('HSET', KEYS[1], 'past', past, 'pastAt', text(now))
+  call('HSET', KEYS[1], 'past', past, 'pastAt', text(now))
 end
-local fence = redis.call('GET', KEYS[3]) or past
+local fence = call('GET', KEYS[3]) or past
 if tonumber(m[3]) > tonumber(fence) then
   fence = m[3]
 end
@@ -30,48 +31,47 @@ if wait > 0 then
   if wait > longest * 1000 then
     -- The clock was set back. What was promised ends a longest lease from now at the latest.
     wait = longest * 1000
-    redis.call('HSET', KEYS[1], 'ready', text(now + wait))
+    call('HSET', KEYS[1], 'ready', text(now + wait))
   end
-  return {ARGV[1], run, 'NOT_READY', fence, math.ceil(wait / 1000), ''}
+  return {ARGV[1], run, 'NOT_READY', fence, math.ceil(wait / 1000), '', gen}
 end
 
-local key = redis.call('GET', KEYS[2])
+local key = call('GET', KEYS[2])
 if key then
   local owner, token = string.match(key, '^(%S+) (%d+)$')
   if owner ~= ARGV[2] then
-    local rest = redis.call('PTTL', KEYS[2])
+    local rest = call('PTTL', KEYS[2])
     if rest > longest then
       -- The clock was set back. Nobody was promised more than a longest lease from now.
       rest = longest
-      redis.call('PEXPIRE', KEYS[2], rest)
+      call('PEXPIRE', KEYS[2], rest)
     end
-    return {ARGV[1], run, 'HELD', fence, rest, ''}
+    return {ARGV[1], run, 'HELD', fence, rest, key, gen}
   end
-  -- A key that is not above the floor is from before a loss of memory, kept by a restart with old data: it may have been
-  -- lost to others since. One that is above counts for the joins of others, too.
-  if tonumber(token) > tonumber(m[3]) and (ARGV[5] ~= '1' or token == ARGV[3]) then
-    redis.call('PEXPIRE', KEYS[2], ARGV[4])
+  -- A key that counts must also count for the joins of other servers, so it raises high.
+  if counts(key, KEYS[3], tonumber(m[3])) and (ARGV[5] ~= '1' or token == ARGV[3]) then
+    call('PEXPIRE', KEYS[2], ARGV[4])
     if tonumber(token) > tonumber(m[2]) then
-      redis.call('HSET', KEYS[1], 'high', token)
+      call('HSET', KEYS[1], 'high', token)
     end
     if tonumber(token) > tonumber(past) then
-      redis.call('HSET', KEYS[1], 'past', token) -- Its fence may be from before the loss, and end sooner.
+      call('HSET', KEYS[1], 'past', token) -- Its fence may be from before the loss, and end sooner.
     end
-    return {ARGV[1], run, ARGV[5] == '1' and 'OK' or 'MINE', token, 0, ''}
+    return {ARGV[1], run, ARGV[5] == '1' and 'OK' or 'MINE', token, 0, '', gen}
   end
 end
 
 local token = tonumber(ARGV[3])
 if token <= tonumber(fence) then
-  return {ARGV[1], run, 'STALE', fence, 0, ''}
+  return {ARGV[1], run, 'STALE', fence, 0, '', gen}
 end
 -- By small steps it may go on from what is known: else one server with a high mark would part from the others for ever.
 if token > math.max(tonumber(m[2]) + 1048576, now + tonumber(ARGV[6])) or token >= 9007199254740992 then
-  return {ARGV[1], run, 'TOO_FAR', fence, 0, ''}
+  return {ARGV[1], run, 'TOO_FAR', fence, 0, '', gen}
 end
-redis.call('SET', KEYS[2], ARGV[2] .. ' ' .. ARGV[3], 'PX', ARGV[4])
-redis.call('SET', KEYS[3], ARGV[3], 'EX', '86400')
+call('SET', KEYS[2], ARGV[2] .. ' ' .. ARGV[3], 'PX', ARGV[4])
+call('SET', KEYS[3], ARGV[3], 'EX', '86400')
 if token > tonumber(m[2]) then
-  redis.call('HSET', KEYS[1], 'high', ARGV[3])
+  call('HSET', KEYS[1], 'high', ARGV[3])
 end
-return {ARGV[1], run, 'OK', ARGV[3], 0, ''}
+return {ARGV[1], run, 'OK', ARGV[3], 0, '', gen}

@@ -299,7 +299,7 @@ class ClockTest {
                     if (method.getName().equals("propose")) {
                         ticker.addAndGet(Duration.ofSeconds(1).toNanos());
                         return CompletableFuture.completedFuture(
-                                Node.Vote.of(answer, ((Node.Proposal) arguments[0]).token()));
+                                new Node.Vote(answer, ((Node.Proposal) arguments[0]).token(), 0, "", 1));
                     }
                     if (method.getName().equals("memory")) {
                         return new CompletableFuture<>();

@@ -218,7 +218,7 @@ class CostTest {
         return Integer.parseInt(server.info("clients").get("connected_clients"));
     }
 
-    /** An idle client of one lease: one call a server at a third of the lease, and nothing else. */
+    /** An idle client of one lease: one call a server at a third of the lease. The state check is much rarer here. */
     @Test
     @Slow("request counts over several leases")
     void idleCostsNothing() throws Exception {

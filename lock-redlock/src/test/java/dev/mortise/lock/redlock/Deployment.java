@@ -46,6 +46,26 @@ final class Deployment implements AutoCloseable {
         return deployment;
     }
 
+    /** Three servers that keep their data through a restart, with a longest lease of 3 s, initialised by an operator. */
+    static Deployment threeDurable() {
+        Deployment deployment = new Deployment(3, "--appendonly", "yes", "--appendfsync", "always")
+                .option("attempt", "1s")
+                .option("longest-lease", "3s");
+        deployment.initialise();
+        return deployment;
+    }
+
+    static boolean hasState(RedisServer server) {
+        return server.info("server").get("run_id").equals(server.ask("HGET", StoredLayout.META, "run"));
+    }
+
+    static boolean votes(RedisServer server) {
+        List<?> time = (List<?>) server.ask("TIME");
+        return hasState(server)
+                && Long.parseLong((String) server.ask("HGET", StoredLayout.META, "ready"))
+                        <= Long.parseLong((String) time.get(0)) * 1_000_000 + Long.parseLong((String) time.get(1));
+    }
+
     Deployment option(String name, String value) {
         options.put(name, value);
         return this;

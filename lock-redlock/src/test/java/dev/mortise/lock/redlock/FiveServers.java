@@ -158,9 +158,7 @@ final class FiveServers implements Store, Faults {
             case CONNECTIONS_BROKEN, NETWORK_GONE, REPLIES_LOST, REQUESTS_LATE ->
                 TcpProxy.begin(fault, deployment.proxies);
             case MINORITY_KILLED -> faults.begin(Fault.SERVER_KILLED, all.subList(0, 2));
-            // More, and not all: no majority remembers, and an operator has to say what to believe.
-            case DATA_OLD -> faults.begin(fault, all.subList(0, 2));
-            case CLOCK_FORWARD, CLOCK_BACK -> faults.begin(fault, all.subList(0, 3));
+            case DATA_OLD, CLOCK_FORWARD, CLOCK_BACK -> faults.begin(fault, all.subList(0, 3));
             default -> faults.begin(fault, all);
         };
         return () -> {
@@ -201,17 +199,10 @@ final class FiveServers implements Store, Faults {
                         Claim claim = Claim.of("tck-votes", "votes", Duration.ofMillis(200));
                         boolean granted =
                                 client.acquire(claim, Duration.ZERO).grant().isPresent();
-                        out.removeIf(FiveServers::votes);
+                        out.removeIf(Deployment::votes);
                         return client.release(claim) && granted && out.isEmpty();
                     });
         }
-    }
-
-    private static boolean votes(RedisServer server) {
-        List<?> memory = (List<?>) server.ask("HMGET", "mortise:redlock", "run", "ready");
-        List<?> time = (List<?>) server.ask("TIME");
-        return server.info("server").get("run_id").equals(memory.get(0))
-                && Long.parseLong((String) memory.get(1)) <= Long.parseLong((String) time.get(0)) * 1_000_000;
     }
 
     @Override

@@ -1,11 +1,13 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.redlock.Node.Admission;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Look;
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Renewed;
+import dev.mortise.lock.redlock.Node.Roster;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.redlock.Node.Vote;
 import java.util.ArrayList;
@@ -14,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A Redis server with the scripts of the protocol, as a model: each method does what the script of its name does, line by
@@ -43,6 +46,10 @@ final class ModelServer {
         private long floor;
         private long ready;
         private Terms terms = new Terms(0, 0);
+        private long generation;
+        private long generationAt = -1;
+        private long was;
+        private final Map<String, Long> lists = new HashMap<>(4);
         private String markRun = "";
         private String mark = "";
         private long markAt;
@@ -58,6 +65,10 @@ final class ModelServer {
             copy.floor = floor;
             copy.ready = ready;
             copy.terms = terms;
+            copy.generation = generation;
+            copy.generationAt = generationAt;
+            copy.was = was;
+            copy.lists.putAll(lists);
             copy.markRun = markRun;
             copy.mark = mark;
             copy.markAt = markAt;
@@ -143,7 +154,11 @@ final class ModelServer {
     private String mark(String call) {
         if (!data.markRun.equals(processRun)) {
             long now = clockMicros.getAsLong();
+            data.was = data.run.isEmpty() ? data.was : data.high;
             data.run = "";
+            data.generation = 0;
+            data.generationAt = -1;
+            data.lists.clear();
             data.markRun = processRun;
             data.mark = mutant == Mutant.M26_MARK_FROM_MESSAGE
                     ? call
@@ -153,14 +168,34 @@ final class ModelServer {
         return data.mark;
     }
 
+    private long generation() {
+        return mutant == Mutant.M51_GENERATIONS_COUNTED_TOGETHER ? 1 : data.generation;
+    }
+
+    private Vote vote(Answer answer, long fence, long rest, String detail) {
+        return new Vote(answer, fence, rest, detail, generation());
+    }
+
+    private @Nullable Fence liveFence(String name) {
+        Fence fence = data.fences.get(name);
+        return fence != null && millis() <= fence.until ? fence : null;
+    }
+
+    private boolean counts(String name, Key key) {
+        Fence fence = liveFence(name);
+        return key.token > data.floor
+                || (fence != null && fence.token > data.floor)
+                || mutant == Mutant.M39_KEYS_OF_BEFORE_THE_LOSS_COUNT;
+    }
+
     Vote propose(String call, Proposal p) {
         long now = clockMicros.getAsLong();
         if (!remembers()) {
-            return new Vote(Answer.NO_MEMORY, 0, 0, mark(call));
+            return vote(Answer.NO_MEMORY, 0, 0, mark(call));
         }
         long longest = data.terms.longestMillis();
         if (mutant != Mutant.M32_TERMS_NOT_CHECKED && (!data.terms.equals(p.terms()) || p.leaseMillis() > longest)) {
-            return new Vote(Answer.OTHER_TERMS, 0, 0, data.terms.toString());
+            return vote(Answer.OTHER_TERMS, 0, 0, data.terms.toString());
         }
         boolean old = now < data.pastAt || now - data.pastAt > fenceMillis * 1000 / 2;
         if (data.pastAt < 0 || (old && mutant != Mutant.M46_PAST_NOT_RENEWED)) {
@@ -178,7 +213,7 @@ final class ModelServer {
                 wait = longest * 1000;
                 data.ready = now + wait;
             }
-            return new Vote(Answer.NOT_READY, fence, (wait + 999) / 1000, "");
+            return vote(Answer.NOT_READY, fence, (wait + 999) / 1000, "");
         }
         Key key = live(p.name());
         if (key != null) {
@@ -188,25 +223,24 @@ final class ModelServer {
                     rest = longest;
                     data.locks.put(p.name(), new Key(key.owner, key.token, now / 1000 + rest));
                 }
-                return new Vote(Answer.HELD, fence, rest, "");
+                return vote(Answer.HELD, fence, rest, key.owner + " " + key.token);
             }
             boolean same = key.token == p.token() || mutant == Mutant.M12_OWNER_OK_FOR_ANY_TOKEN;
-            boolean ours = key.token > data.floor || mutant == Mutant.M39_KEYS_OF_BEFORE_THE_LOSS_COUNT;
-            if (ours && (!p.again() || same)) {
+            if (counts(p.name(), key) && (!p.again() || same)) {
                 if (mutant != Mutant.M41_KEPT_TOKEN_NOT_IN_HIGH) {
                     data.high = Math.max(data.high, key.token);
                     data.past = Math.max(data.past, key.token);
                 }
                 data.locks.put(p.name(), new Key(key.owner, key.token, now / 1000 + p.leaseMillis()));
-                return Vote.of(p.again() ? Answer.OK : Answer.MINE, key.token);
+                return vote(p.again() ? Answer.OK : Answer.MINE, key.token, 0, "");
             }
         }
         boolean stale = mutant == Mutant.M11_EQUAL_TOKEN_ACCEPTED ? p.token() < fence : p.token() <= fence;
         if (stale && mutant != Mutant.M02_FENCE_NOT_CHECKED) {
-            return Vote.of(Answer.STALE, fence);
+            return vote(Answer.STALE, fence, 0, "");
         }
         if (p.token() > Math.max(data.high + STEP, now + p.aheadMicros()) || p.token() >= TokenSource.TOKENS_END) {
-            return Vote.of(Answer.TOO_FAR, fence);
+            return vote(Answer.TOO_FAR, fence, 0, "");
         }
         long until = mutant == Mutant.M35_LEASE_NOT_SET ? Long.MAX_VALUE / 2 : now / 1000 + p.leaseMillis();
         data.locks.put(p.name(), new Key(p.owner(), p.token(), until));
@@ -214,18 +248,18 @@ final class ModelServer {
         if (mutant != Mutant.M33_HIGH_NOT_RAISED) {
             data.high = Math.max(data.high, p.token());
         }
-        return Vote.of(Answer.OK, p.token());
+        return vote(Answer.OK, p.token(), 0, "");
     }
 
     Renewed renew(String call, List<Kept> kept) {
         if (!remembers() && mutant != Mutant.M30_RENEW_WITHOUT_MEMORY) {
-            return new Renewed(mark(call), List.of());
+            return new Renewed(mark(call), List.of(), 0, 0);
         }
         List<Boolean> live = new ArrayList<>(kept.size());
         for (Kept each : kept) {
             Key key = live(each.name());
             boolean is = key != null
-                    && (key.token > data.floor || mutant == Mutant.M39_KEYS_OF_BEFORE_THE_LOSS_COUNT)
+                    && counts(each.name(), key)
                     && ((key.owner.equals(each.owner()) && key.token == each.token())
                             || mutant == Mutant.M17_RENEW_IGNORES_OWNER);
             if (key == null && mutant == Mutant.M08_RENEW_RECREATES) {
@@ -237,12 +271,47 @@ final class ModelServer {
             }
             live.add(is);
         }
-        return new Renewed(null, live);
+        return new Renewed(null, live, remembers() ? generation() : 1, 0);
     }
 
-    boolean release(String name, String owner) {
+    Renewed regain(String call, List<Kept> kept, TokenSource.Choice choice, boolean create) {
+        if (!remembers()) {
+            return new Renewed(mark(call), List.of(), 0, 0);
+        }
+        long ballot = choice.token();
+        boolean near = ballot <= Math.max(data.high + STEP, clockMicros.getAsLong() + choice.aheadMicros())
+                && ballot < TokenSource.TOKENS_END;
+        List<Boolean> present = new ArrayList<>(kept.size());
+        long largest = 0;
+        boolean raised = false;
+        for (Kept each : kept) {
+            Key key = live(each.name());
+            Fence stored = liveFence(each.name());
+            long fence = Math.max(stored != null ? stored.token : data.pastAt < 0 ? data.high : data.past, data.floor);
+            boolean own = key != null && key.owner.equals(each.owner());
+            boolean has = near && own && key.token == each.token() && counts(each.name(), key);
+            boolean above = ballot > fence || mutant == Mutant.M47_REGAIN_IGNORES_THE_FENCE;
+            if (near && !has && create && above && (key == null || own)) {
+                data.locks.put(each.name(), new Key(each.owner(), each.token(), millis() + each.leaseMillis()));
+                has = true;
+            }
+            if (has && ballot > fence && (create || mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE)) {
+                data.fences.put(each.name(), new Fence(ballot, millis() + fenceMillis));
+                raised = true;
+            }
+            largest = Math.max(largest, fence);
+            present.add(has || (!create && mutant == Mutant.M49_REGAIN_WITHOUT_A_MAJORITY));
+        }
+        data.high = raised ? Math.max(data.high, ballot) : data.high;
+        return new Renewed(null, present, generation(), largest);
+    }
+
+    boolean release(String name, String owner, long upTo) {
         Key key = live(name);
         if (key == null || (!key.owner.equals(owner) && mutant != Mutant.M18_RELEASE_IGNORES_OWNER)) {
+            return false;
+        }
+        if (key.token > upTo && mutant != Mutant.M50_WITHDRAWAL_IGNORES_THE_TOKEN) {
             return false;
         }
         data.locks.remove(name);
@@ -252,22 +321,46 @@ final class ModelServer {
         return true;
     }
 
-    Memory memory(String call) {
+    Memory memory(String call, String addresses) {
         long now = clockMicros.getAsLong();
         if (remembers()) {
-            return new Memory(null, 0, now, data.high, data.ready, data.terms);
+            boolean listed = Long.valueOf(data.generation).equals(data.lists.get(addresses))
+                    || mutant == Mutant.M52_ANY_LIST_ADMITS;
+            boolean changed = data.generationAt >= 0
+                    && now - data.generationAt < data.terms.longestMillis() * 1000
+                    && mutant != Mutant.M53_NEW_MEMBER_WAITS_FROM_ITS_MARK;
+            return new Memory(null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed);
         }
         String mark = mark(call);
-        return new Memory(mark, data.markAt, now, 0, 0, null);
+        return new Memory(mark, data.markAt, now, data.was, 0, null, 0, false, false);
     }
 
-    boolean join(String mark, Terms terms, long floor, boolean atOnce) {
+    boolean enrol(Roster roster) {
+        if (!remembers() || roster.generation() < data.generation) {
+            return false;
+        }
+        if (roster.generation() > data.generation) {
+            data.generation = roster.generation();
+            data.generationAt = clockMicros.getAsLong();
+        }
+        data.lists.put(roster.addresses(), roster.generation());
+        return true;
+    }
+
+    boolean join(String mark, Terms terms, long floor, Admission admission, Roster roster) {
         boolean unmarked = mutant == Mutant.M13_JOIN_WITHOUT_MARK_CHECK && !remembers();
         if (!unmarked && (!data.markRun.equals(processRun) || !data.mark.equals(mark))) {
             return false;
         }
         long now = clockMicros.getAsLong();
-        data.ready = atOnce ? now : Math.min(data.markAt, now) + terms.longestMillis() * 1000;
+        data.ready = switch (admission) {
+            case AT_ONCE -> now;
+            case AFTER_LOSS -> Math.min(data.markAt, now) + terms.longestMillis() * 1000;
+            case AFTER_CHANGE -> now + terms.longestMillis() * 1000;
+        };
+        data.generation = roster.generation();
+        data.generationAt = admission == Admission.AFTER_CHANGE ? now : -1;
+        data.lists.put(roster.addresses(), roster.generation());
         data.run = processRun;
         data.high = mutant == Mutant.M04_JOIN_WITHOUT_FLOOR ? 0 : floor;
         data.floor = data.high;

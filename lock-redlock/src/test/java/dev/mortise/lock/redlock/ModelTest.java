@@ -3,12 +3,14 @@ package dev.mortise.lock.redlock;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.redlock.Node.Admission;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Look;
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Renewed;
+import dev.mortise.lock.redlock.Node.Roster;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.redlock.Node.Vote;
 import java.util.ArrayList;
@@ -87,7 +89,9 @@ class ModelTest {
             String call = "call" + i;
             long token = base + random.nextInt(2000);
             String said;
-            switch (random.nextInt(16)) {
+            long generation = 1 + random.nextInt(3);
+            String addresses = "list" + random.nextInt(2);
+            switch (random.nextInt(17)) {
                 case 0, 1, 2, 3, 4 -> {
                     token = switch (random.nextInt(12)) {
                         case 0 -> base + DAY + DAY / 2;
@@ -108,6 +112,7 @@ class ModelTest {
                     said = "propose " + proposal + ": " + its + ", the model " + ours;
                     assertThat(ours.answer()).as(said).isEqualTo(its.answer());
                     assertThat(ours.fence()).as(said).isEqualTo(its.fence());
+                    assertThat(ours.generation()).as(said).isEqualTo(its.generation());
                     near(ours.restMillis(), its.restMillis(), said);
                     if (its.answer() == Answer.NO_MEMORY) {
                         sameMark(marks, its.detail(), ours.detail(), said);
@@ -130,25 +135,41 @@ class ModelTest {
                                         : token,
                                 300_000));
                     }
-                    Renewed its = get(real.renew(kept));
-                    Renewed ours = model.renew(call, kept);
-                    said = "renew " + kept + ": " + its + ", the model " + ours;
-                    assertThat(ours.live()).as(said).isEqualTo(its.live());
+                    int step = random.nextInt(4);
+                    TokenSource.Choice ballot =
+                            new TokenSource.Choice(random.nextInt(12) == 0 ? base + 3 * DAY : token + i, DAY);
+                    Renewed its = get(step < 2 ? real.renew(kept) : real.regain(kept, ballot, step == 3));
+                    Renewed ours = step < 2 ? model.renew(call, kept) : model.regain(call, kept, ballot, step == 3);
+                    said = "renew or regain " + step + kept + ": " + its + ", the model " + ours;
+                    assertThat(ours)
+                            .as(said)
+                            .usingRecursiveComparison()
+                            .ignoringFields("mark")
+                            .isEqualTo(its);
                     sameMark(marks, its.mark(), ours.mark(), said);
-                    answers.merge("renewed " + its.live().contains(true), 1, Integer::sum);
+                    answers.merge(
+                            (step < 2 ? "renewed " : step == 2 ? "confirmed " : "regained ")
+                                    + its.live().contains(true),
+                            1,
+                            Integer::sum);
                 }
                 case 8, 9 -> {
-                    boolean its = get(real.release(name, owner));
+                    long upTo = random.nextBoolean() ? token : Long.MAX_VALUE;
+                    boolean its = get(real.release(name, owner, upTo));
                     said = "release " + name + " " + owner;
-                    assertThat(model.release(name, owner)).as(said).isEqualTo(its);
+                    assertThat(model.release(name, owner, upTo)).as(said).isEqualTo(its);
                     answers.merge("released " + its, 1, Integer::sum);
                 }
                 case 10 -> {
-                    Memory its = get(real.memory());
-                    Memory ours = model.memory(call);
+                    Memory its = get(real.memory(addresses));
+                    Memory ours = model.memory(call, addresses);
                     said = "memory: " + its + ", the model " + ours;
                     sameMark(marks, its.mark(), ours.mark(), said);
                     assertThat(ours.high()).as(said).isEqualTo(its.high());
+                    assertThat(ours)
+                            .as(said)
+                            .extracting(Memory::generation, Memory::listed, Memory::changed)
+                            .containsExactly(its.generation(), its.listed(), its.changed());
                     assertThat(ours.terms()).as(said).isEqualTo(its.terms());
                     near(ours.nowMicros() / 1000, its.nowMicros() / 1000, said);
                     near(ours.markAtMicros() / 1000, its.markAtMicros() / 1000, said);
@@ -160,10 +181,11 @@ class ModelTest {
                 case 11, 12 -> {
                     String mark = random.nextInt(5) == 0 ? "1.2.another" : lastReal;
                     long floor = base - 1000 + random.nextInt(2000);
-                    boolean atOnce = random.nextInt(5) > 0;
-                    boolean its = get(real.join(mark, TERMS, floor, atOnce));
+                    Admission admission = Admission.values()[Math.min(2, random.nextInt(10))];
+                    Roster roster = new Roster(generation, addresses);
+                    boolean its = get(real.join(mark, TERMS, floor, admission, roster));
                     said = "join " + mark;
-                    assertThat(model.join(marks.getOrDefault(mark, mark), TERMS, floor, atOnce))
+                    assertThat(model.join(marks.getOrDefault(mark, mark), TERMS, floor, admission, roster))
                             .as(said)
                             .isEqualTo(its);
                     answers.merge("joined " + its, 1, Integer::sum);
@@ -175,6 +197,12 @@ class ModelTest {
                     assertThat(ours.map(Look::owner)).as(said).isEqualTo(its.map(Look::owner));
                     assertThat(ours.map(Look::token)).as(said).isEqualTo(its.map(Look::token));
                     its.ifPresent(look -> near(ours.get().restMillis(), look.restMillis(), said));
+                }
+                case 15 -> {
+                    Roster roster = new Roster(generation, addresses);
+                    boolean its = get(real.enrol(roster));
+                    assertThat(model.enrol(roster)).as("enrol " + roster).isEqualTo(its);
+                    answers.merge("enrolled " + its, 1, Integer::sum);
                 }
                 case 14 -> {
                     // As if it had expired.
@@ -206,7 +234,8 @@ class ModelTest {
             assertThat(answers).as("every kind of answer was seen").containsKey(each.name());
         }
         assertThat(answers)
-                .containsKeys("renewed true", "renewed false", "released true", "joined true", "joined false");
+                .containsKeys("renewed true", "renewed false", "released true", "joined true", "joined false")
+                .containsKeys("confirmed true", "regained true", "regained false", "enrolled true", "enrolled false");
         assertThat(restarts).isPositive();
     }
 

@@ -132,7 +132,7 @@ class NarrowTest {
 
         /** What was sent to the servers has been done. */
         void settle() {
-            nodes.forEach(node -> get(node.memory()));
+            nodes.forEach(node -> get(node.memory("")));
         }
 
         @Override
@@ -313,7 +313,8 @@ class NarrowTest {
         for (int other : others) {
             assertThat(get(client.nodes.get(other).propose(loser)).answer()).isEqualTo(Answer.OK);
         }
-        assertThat(get(client.nodes.get(others.get(0)).release(name, "loser"))).isTrue();
+        assertThat(get(client.nodes.get(others.get(0)).release(name, "loser", Long.MAX_VALUE)))
+                .isTrue();
         client.momentEnds();
         client.settle();
         assertThat(holding(name)).hasSize(4);

@@ -99,7 +99,7 @@ class OpeningTest {
             RedisNode node = new RedisNode(
                     connector.link("127.0.0.1", door.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(10)),
                     new RedisNode.Twins());
-            assertThatThrownBy(() -> node.memory().get(60, TimeUnit.SECONDS))
+            assertThatThrownBy(() -> node.memory("").get(60, TimeUnit.SECONDS))
                     .hasCauseInstanceOf(Node.Silence.class)
                     .hasMessageContaining("the connection broke");
         }
@@ -176,28 +176,6 @@ class OpeningTest {
     }
 
     @Test
-    void unfitServersAreRefused() {
-        try (Deployment three = new Deployment(3)) {
-            three.initialise();
-            RedisServer last = three.servers.get(2);
-            last.ask("CONFIG", "SET", "maxmemory-policy", "volatile-lru");
-            assertThatThrownBy(three::client)
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("127.0.0.1:" + three.proxies.get(2).port())
-                    .hasMessageContaining("maxmemory-policy volatile-lru")
-                    .hasMessageContaining("noeviction");
-            last.ask("CONFIG", "SET", "maxmemory-policy", "noeviction");
-            last.ask("CONFIG", "SET", "replica-read-only", "no");
-            last.ask("REPLICAOF", "127.0.0.1", "1");
-            assertThatThrownBy(three::client)
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("not a master");
-            last.ask("REPLICAOF", "NO", "ONE");
-            assertThatCode(three::client).doesNotThrowAnyException();
-        }
-    }
-
-    @Test
     void minorityMayBeDown() throws InterruptedException {
         try (Deployment three = new Deployment(3)) {
             three.initialise();
@@ -211,9 +189,6 @@ class OpeningTest {
                     .hasMessageContaining("1 of 3 servers answered, no majority")
                     .hasMessageContaining("127.0.0.1:" + three.proxies.get(1).port() + ": ")
                     .hasMessageContaining("127.0.0.1:" + three.proxies.get(2).port() + ": ");
-            three.servers.get(1).start();
-            // It came back as one without a memory: two of three do not remember now.
-            assertThatThrownBy(three::client).isInstanceOf(LockStoreException.class);
         }
     }
 

@@ -25,7 +25,7 @@ class RedlockOverRedissonTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.2", "8.3", "8.5");
+        return Set.of();
     }
 
     private static LockBackend connect(FiveServers store, BackendContext context, Consumer<Runnable> onClose) {

@@ -13,6 +13,6 @@ class RedlockTckTest extends StoreTck {
 
     @Override
     protected Set<String> toleratedFailures() {
-        return Set.of("8.2", "8.3", "8.5");
+        return Set.of();
     }
 }

@@ -8,7 +8,7 @@ import dev.mortise.lock.redlock.Node.Vote;
 import dev.mortise.lock.tck.LockTck;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.Test;
@@ -25,16 +25,16 @@ class SeededBugTest {
     }
 
     private static Node countingTogether(Node right) {
-        Set<String> accepted = ConcurrentHashMap.newKeySet();
+        Map<String, Vote> accepted = new ConcurrentHashMap<>();
         return (Node) Proxy.newProxyInstance(
                 Node.class.getClassLoader(), new Class<?>[] {Node.class}, (self, method, args) -> {
                     if (args != null && args[0] instanceof Proposal proposal) {
-                        if (accepted.contains(proposal.owner())) {
-                            return CompletableFuture.completedFuture(Vote.of(Answer.OK, proposal.token()));
+                        if (accepted.containsKey(proposal.owner())) {
+                            return CompletableFuture.completedFuture(accepted.get(proposal.owner()));
                         }
                         return right.propose(proposal).thenApply(vote -> {
                             if (vote.answer() == Answer.OK) {
-                                accepted.add(proposal.owner());
+                                accepted.put(proposal.owner(), vote);
                             }
                             return vote;
                         });

@@ -61,7 +61,11 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         /** The client looks at the deployment, and initialises it if it is new. */
         START("c"),
         /** An operator's command. */
-        REPAIR("c");
+        REPAIR("c"),
+        /** The client restarts, with a spare server in place of the last one. */
+        MOVE("c"),
+        /** An operator makes the client's list the membership. */
+        REPLACE("c");
 
         final String numbers;
 
@@ -165,6 +169,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         LOSS_JUMPS(false, Kind.FLUSH, Kind.FLUSH, Kind.RESTART, Kind.JUMP, Kind.JUMP),
         ROLL(false, Kind.SNAP, Kind.SNAP, Kind.ROLL, Kind.ROLL),
         FOCUS(true, Kind.FLUSH, Kind.FLUSH, Kind.RESTART),
+        MEMBERS(true, Kind.MOVE, Kind.MOVE, Kind.REPLACE, Kind.REPLACE, Kind.START, Kind.RESTART),
         ALL(
                 false,
                 Kind.FLUSH,
@@ -201,8 +206,16 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         }
 
         boolean allows(SimulatedScenario scenario) {
-            Set<Kind> special =
-                    EnumSet.of(Kind.JUMP, Kind.FLUSH, Kind.RESTART, Kind.SNAP, Kind.ROLL, Kind.REPAIR, Kind.START);
+            Set<Kind> special = EnumSet.of(
+                    Kind.JUMP,
+                    Kind.FLUSH,
+                    Kind.RESTART,
+                    Kind.SNAP,
+                    Kind.ROLL,
+                    Kind.REPAIR,
+                    Kind.START,
+                    Kind.MOVE,
+                    Kind.REPLACE);
             return scenario.steps.stream().allMatch(s -> !special.contains(s.kind) || kinds.contains(s.kind));
         }
     }

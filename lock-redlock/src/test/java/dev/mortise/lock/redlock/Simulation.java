@@ -1,12 +1,14 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.Node.Admission;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
 import dev.mortise.lock.redlock.Node.Look;
 import dev.mortise.lock.redlock.Node.Memory;
 import dev.mortise.lock.redlock.Node.Proposal;
 import dev.mortise.lock.redlock.Node.Renewed;
+import dev.mortise.lock.redlock.Node.Roster;
 import dev.mortise.lock.redlock.Node.Silence;
 import dev.mortise.lock.redlock.Node.Terms;
 import dev.mortise.lock.redlock.Node.Vote;
@@ -27,6 +29,9 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * A scenario in virtual time, on one thread: the clients are the real {@link Protocol}, the servers {@link ModelServer}s,
@@ -66,7 +71,7 @@ final class Simulation {
     private static final long MILLI = 1000;
     private static final long FENCES_LIVE = 1500;
     private static final long LOST_AFTER = 250 * MILLI;
-    private static final double[] SERVER_SPEEDS = {1.0, 1.002, 0.998, 1.001, 0.999};
+    private static final double[] SERVER_SPEEDS = {1.0, 1.002, 0.998, 1.001, 0.999, 1.0};
     private static final double[] CLIENT_SPEEDS = {1.0, 1.001, 0.999};
 
     private record Event(long at, long number, Runnable run) {}
@@ -85,6 +90,7 @@ final class Simulation {
     private final Client[] clients = new Client[SimulatedScenario.CLIENTS];
     private final List<Claim> claims = new ArrayList<>();
     private final List<Long> totalLosses = new ArrayList<>();
+    private final List<Long> majorityLosses = new ArrayList<>();
     private final Set<String> faulted = new HashSet<>();
     private final IdentityHashMap<List<Kept>, int[]> reallyKept = new IdentityHashMap<>();
 
@@ -144,6 +150,7 @@ final class Simulation {
         private int doubled;
         private long doubledAfter;
         private boolean writing;
+        private boolean moved;
         private final Claim[] holds = new Claim[2];
         private final Acquisition[] attempts = new Acquisition[2];
         private final String[] attemptOwners = new String[2];
@@ -167,7 +174,7 @@ final class Simulation {
             int its = process;
             List<Node> nodes = new ArrayList<>();
             for (int i = 0; i < n; i++) {
-                nodes.add(new Remote(this, i));
+                nodes.add(new Remote(this, moved && i == n - 1 ? n : i));
             }
             protocol = new Protocol(
                     nodes,
@@ -236,19 +243,21 @@ final class Simulation {
         this.trace = traced ? new ArrayList<>() : null;
         this.n = scenario.servers();
         this.majority = n / 2 + 1;
-        this.servers = new ModelServer[n];
-        this.serverAhead = new long[n];
-        this.downUntil = new long[n];
+        this.servers = new ModelServer[n + 1]; // The last one is the spare.
+        this.serverAhead = new long[n + 1];
+        this.downUntil = new long[n + 1];
         this.snapshots = new Object[n];
-        for (int i = 0; i < n; i++) {
+        String addresses = IntStream.range(0, n).mapToObj(i -> "n" + i).collect(Collectors.joining(","));
+        for (int i = 0; i <= n; i++) {
             int server = i;
             servers[i] = new ModelServer(
                     nextRun(),
                     () -> BEGIN + (long) (now * SERVER_SPEEDS[server]) + serverAhead[server],
                     FENCES_LIVE,
                     mutant);
-            if (!scenario.fresh()) {
-                servers[i].join(servers[i].memory("0").mark(), TERMS, 1, true);
+            if (!scenario.fresh() && i < n) {
+                servers[i].join(
+                        servers[i].memory("0", "").mark(), TERMS, 1, Admission.AT_ONCE, new Roster(1, addresses));
             }
         }
         if (scenario.fresh()) {
@@ -345,7 +354,7 @@ final class Simulation {
     // ------------------------------------------------------------------------------------------------- network
 
     private <T> CompletableFuture<T> send(
-            Client c, int node, String owner, Supplier<String> what, Function<ModelServer, T> call) {
+            Client c, int node, List<String> owners, Supplier<String> what, Function<ModelServer, T> call) {
         CompletableFuture<T> future = new CompletableFuture<>();
         int process = c.process;
         int bit = 1 << node;
@@ -355,26 +364,26 @@ final class Simulation {
         if ((c.slowRequests & bit) != 0) {
             c.slowRequests &= ~bit;
             there += c.slowRequest * MILLI;
-            fault(owner);
+            faulted.addAll(owners);
         }
         if ((c.slowReplies & bit) != 0) {
             c.slowReplies &= ~bit;
             back += c.slowReply * MILLI;
-            fault(owner);
+            faulted.addAll(owners);
         }
         boolean lostReply = (c.lostReplies & bit) != 0;
         if (lostReply) {
             c.lostReplies &= ~bit;
-            fault(owner);
+            faulted.addAll(owners);
         }
         if ((c.doubled & bit) != 0) {
             c.doubled &= ~bit;
-            fault(owner);
+            faulted.addAll(owners);
             deliver(
                     c,
                     process,
                     node,
-                    owner,
+                    owners,
                     () -> what.get() + ", a second time",
                     call,
                     future,
@@ -384,10 +393,10 @@ final class Simulation {
         }
         if ((c.lostRequests & bit) != 0) {
             c.lostRequests &= ~bit;
-            fault(owner);
+            faulted.addAll(owners);
             lost(c, process, future);
         } else {
-            deliver(c, process, node, owner, what, call, future, there, back, lostReply);
+            deliver(c, process, node, owners, what, call, future, there, back, lostReply);
         }
         return future;
     }
@@ -410,7 +419,7 @@ final class Simulation {
             Client c,
             int process,
             int node,
-            String owner,
+            List<String> owners,
             Supplier<String> what,
             Function<ModelServer, T> call,
             CompletableFuture<T> future,
@@ -419,7 +428,7 @@ final class Simulation {
             boolean lostReply) {
         at(now + there, () -> {
             if (now < downUntil[node]) {
-                fault(owner);
+                faulted.addAll(owners);
                 if (!scenario.silent()) {
                     at(
                             now + back,
@@ -454,6 +463,14 @@ final class Simulation {
             return "call" + calls++;
         }
 
+        private Vote agreed(Proposal p) {
+            return new Vote(Answer.OK, p.token(), 0, "", 1);
+        }
+
+        private Memory invented() {
+            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false);
+        }
+
         @Override
         public String name() {
             return "n" + node;
@@ -463,7 +480,7 @@ final class Simulation {
         public CompletableFuture<Vote> propose(Proposal p) {
             String call = call();
             if (mutant == Mutant.M01_TOKENS_COUNTED_TOGETHER && p.again() && c.counts.containsKey(p.owner() + node)) {
-                return CompletableFuture.completedFuture(Vote.of(Answer.OK, p.token()));
+                return CompletableFuture.completedFuture(agreed(p));
             }
             long token = mutant == Mutant.M40_CLOCK_PROPOSED_AGAIN && p.aheadMicros() > TokenSource.AHEAD_MICROS
                     ? Math.max(p.token(), c.wall())
@@ -474,7 +491,7 @@ final class Simulation {
             CompletableFuture<Vote> vote = send(
                     c,
                     node,
-                    p.owner(),
+                    List.of(p.owner()),
                     () -> "propose " + p.name() + " " + p.owner() + " " + (p.token() - BEGIN)
                             + (p.again() ? " again" : ""),
                     server -> server.propose(call, sent));
@@ -498,7 +515,7 @@ final class Simulation {
                             c.counts.merge(proposed, 1, Integer::sum);
                             return v;
                         }
-                        return c.counts.getOrDefault(proposed, 0) >= majority - 1 ? Vote.of(Answer.OK, p.token()) : v;
+                        return c.counts.getOrDefault(proposed, 0) >= majority - 1 ? agreed(p) : v;
                     });
                 case M44_NOT_ASKED_IS_YES ->
                     vote.thenApply(v -> {
@@ -507,12 +524,12 @@ final class Simulation {
                             return v;
                         }
                         int yes = c.counts.getOrDefault(proposed, 0) + n - asked.size();
-                        return yes >= majority ? Vote.of(Answer.OK, p.token()) : v;
+                        return yes >= majority ? agreed(p) : v;
                     });
                 case M37_REFUSALS_TEACH_NOTHING ->
                     vote.thenApply(v -> v.answer() == Answer.OK || v.answer() == Answer.MINE
                             ? v
-                            : new Vote(v.answer(), 0, v.restMillis(), v.detail()));
+                            : new Vote(v.answer(), 0, v.restMillis(), v.detail(), v.generation()));
                 case M38_MARKS_FORGOTTEN ->
                     vote.thenCompose(v -> v.answer() == Answer.NO_MEMORY
                             ? CompletableFuture.failedFuture(new Silence("has lost its memory", false, null))
@@ -526,8 +543,8 @@ final class Simulation {
             String call = call();
             int[] really = reallyKept.computeIfAbsent(kept, x -> new int[kept.size()]);
             boolean[] counted = new boolean[1];
-            CompletableFuture<Renewed> renewed =
-                    send(c, node, null, () -> "renew " + kept.get(0).owner() + " (" + kept.size() + ")", server -> {
+            CompletableFuture<Renewed> renewed = send(
+                    c, node, List.of(), () -> "renew " + kept.get(0).owner() + " (" + kept.size() + ")", server -> {
                         if (!counted[0] && server.remembers()) {
                             counted[0] = true;
                             for (int i = 0; i < really.length; i++) {
@@ -546,14 +563,25 @@ final class Simulation {
                         live.add(its || yes[i] >= majority - 1);
                         yes[i] += its ? 1 : 0;
                     }
-                    return new Renewed(null, live);
+                    return new Renewed(null, live, 1, 0);
                 });
             }
             return renewed;
         }
 
         @Override
-        public CompletableFuture<Boolean> release(String name, String owner) {
+        public CompletableFuture<Renewed> regain(List<Kept> kept, TokenSource.Choice ballot, boolean create) {
+            String call = call();
+            return send(
+                    c,
+                    node,
+                    kept.stream().map(Kept::owner).toList(),
+                    () -> (create ? "regain " : "confirm ") + kept.get(0).owner() + " " + (ballot.token() - BEGIN),
+                    server -> server.regain(call, kept, ballot, create));
+        }
+
+        @Override
+        public CompletableFuture<Boolean> release(String name, String owner, long upTo) {
             if (mutant == Mutant.M23_NOTHING_GIVEN_BACK && owner.equals(c.attemptOwners[name.equals("x") ? 0 : 1])) {
                 return CompletableFuture.completedFuture(false);
             }
@@ -566,13 +594,19 @@ final class Simulation {
                     });
                 }
             }
-            return send(c, node, owner, () -> "release " + name + " " + owner, server -> server.release(name, owner));
+            return send(
+                    c,
+                    node,
+                    List.of(owner),
+                    () -> "release " + name + " " + owner,
+                    server -> server.release(name, owner, upTo));
         }
 
         @Override
-        public CompletableFuture<Memory> memory() {
+        public CompletableFuture<Memory> memory(String addresses) {
             String call = call();
-            CompletableFuture<Memory> memory = send(c, node, null, () -> "memory", server -> server.memory(call));
+            CompletableFuture<Memory> memory =
+                    send(c, node, List.of(), () -> "memory", server -> server.memory(call, addresses));
             if (otherTerms(c)) {
                 return memory.thenApply(m -> new Memory(
                         m.mark(),
@@ -580,36 +614,42 @@ final class Simulation {
                         m.nowMicros(),
                         m.high(),
                         m.readyAtMicros(),
-                        m.lost() ? null : configured(c)));
+                        m.lost() ? null : configured(c),
+                        m.generation(),
+                        m.listed(),
+                        m.changed()));
             }
             if (mutant == Mutant.M06_JOIN_READS_TOO_FEW) {
-                CompletableFuture<Memory> few = memory.handle(
-                        (m, failure) -> m == null || m.lost() ? new Memory(null, 0, BEGIN + now, 0, 1, TERMS) : m);
+                CompletableFuture<Memory> few = memory.handle((m, failure) -> m == null || m.lost() ? invented() : m);
                 int process = c.process;
-                at(
-                        now + 100 * MILLI,
-                        () -> on(c, process, () -> few.complete(new Memory(null, 0, BEGIN + now, 0, 1, TERMS))));
+                at(now + 100 * MILLI, () -> on(c, process, () -> few.complete(invented())));
                 return few;
             }
             return memory;
         }
 
         @Override
-        public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, boolean atOnce) {
+        public CompletableFuture<Boolean> join(
+                String mark, Terms terms, long floor, Admission admission, Roster roster) {
             boolean begins = floor > BEGIN + TokenSource.AHEAD_MICROS / 2;
             long its = mutant == Mutant.M24_INIT_WITHOUT_FLOOR && begins ? 1 : floor;
-            boolean now = atOnce || mutant == Mutant.M25_JOIN_VOTES_AT_ONCE;
+            Admission when = mutant == Mutant.M25_JOIN_VOTES_AT_ONCE ? Admission.AT_ONCE : admission;
             return send(
                     c,
                     node,
-                    null,
-                    () -> "join " + mark + " floor " + (its - BEGIN) + (now ? " at once" : ""),
-                    server -> server.join(mark, otherTerms(c) ? TERMS : terms, its, now));
+                    List.of(),
+                    () -> "join " + mark + " floor " + (its - BEGIN) + " " + when,
+                    server -> server.join(mark, otherTerms(c) ? TERMS : terms, its, when, roster));
+        }
+
+        @Override
+        public CompletableFuture<Boolean> enrol(Roster roster) {
+            return send(c, node, List.of(), () -> "enrol " + roster, server -> server.enrol(roster));
         }
 
         @Override
         public CompletableFuture<Optional<Look>> look(String name) {
-            return send(c, node, null, () -> "look", server -> server.look(name));
+            return send(c, node, List.of(), () -> "look", server -> server.look(name));
         }
     }
 
@@ -817,15 +857,20 @@ final class Simulation {
             totalLoss();
         }
         drain(now + 3000 * MILLI);
-        works();
+        // With two address lists in use, only an operator knows which servers should vote.
+        if (!scenario.has(Set.of(Kind.MOVE))) {
+            works();
+        }
         judge();
     }
 
     private void totalLoss() {
-        boolean nobody = true;
-        for (ModelServer server : servers) {
-            nobody &= !server.remembers();
+        long remember =
+                Stream.of(servers).limit(n).filter(ModelServer::remembers).count();
+        if (remember < n - majority + 1) {
+            majorityLosses.add(now);
         }
+        boolean nobody = remember == 0;
         if (nobody && !nobodyRemembers) {
             totalLosses.add(now);
         }
@@ -885,7 +930,8 @@ final class Simulation {
                 fault(c.attemptOwners[0]);
                 fault(c.attemptOwners[1]);
             }
-            case CRASH -> {
+            case CRASH, MOVE -> {
+                c.moved |= step.kind() == Kind.MOVE;
                 c.process++;
                 c.writing = false;
                 c.pausedUntil = 0;
@@ -936,6 +982,11 @@ final class Simulation {
                     CompletableFuture<Void> unused = c.protocol.start();
                 }
             }
+            case REPLACE -> {
+                if (runs) {
+                    CompletableFuture<List<String>> unused = c.protocol.replace();
+                }
+            }
             case REPAIR -> {
                 if (runs) {
                     repaired = true;
@@ -980,15 +1031,9 @@ final class Simulation {
         }
         int remember = 0;
         int vote = 0;
-        for (ModelServer server : servers) {
+        for (ModelServer server : List.of(servers).subList(0, n)) {
             remember += server.remembers() ? 1 : 0;
             vote += server.votes() ? 1 : 0;
-        }
-        if (remember > 0 && remember < n - majority + 1) {
-            log(() -> "-- too few remember, the operator repairs");
-            repaired = true;
-            CompletableFuture<List<String>> unused = clients[1].protocol.repair();
-            drain(now + 50 * MILLI);
         }
         for (Client c : clients) {
             long begin = now;
@@ -1034,10 +1079,10 @@ final class Simulation {
 
     // ------------------------------------------------------------------------------------------------- judgement
 
-    private boolean nobodyRemembered(Claim a, Claim b) {
+    private static boolean between(List<Long> losses, Claim a, Claim b) {
         long from = Math.min(a.asked, b.asked);
         long to = Math.max(a.answered, b.answered);
-        for (long loss : totalLosses) {
+        for (long loss : losses) {
             if (loss >= from && loss <= to) {
                 return true;
             }
@@ -1053,16 +1098,18 @@ final class Simulation {
                 if (i == j || g.name != h.name) {
                     continue;
                 }
-                boolean lost = nobodyRemembered(g, h);
+                boolean lost = between(totalLosses, g, h);
+                // After the loss of a majority, only the clocks make tokens grow.
+                boolean unordered = clocksJumped && (lost || between(majorityLosses, g, h));
                 boolean sameOwner = g.owner.equals(h.owner) && mutant != Mutant.M09_OWNER_USED_AGAIN;
                 if (i < j && g.token == h.token && !sameOwner) {
-                    found(lost && clocksJumped, Property.F1, g, h);
+                    found(unordered, Property.F1, g, h);
                 }
                 if (g.answered < h.asked && (g.token > h.token || (g.token == h.token && !sameOwner))) {
-                    found(lost && clocksJumped, Property.F2, g, h);
+                    found(unordered, Property.F2, g, h);
                 }
                 if (g.token < h.token && g.renewed.stream().anyMatch(sent -> sent > h.answered)) {
-                    found(lost, Property.S6, g, h);
+                    found(lost || unordered, Property.S6, g, h);
                 }
                 boolean bothHold = g.answered < g.end() && h.answered < h.end();
                 if (!bothHold || sameOwner) {

@@ -1,0 +1,99 @@
+package dev.mortise.lock.redlock;
+
+import dev.mortise.lock.redlock.Node.Silence;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Passes on a server's responses only if that server process has safe settings. A server that was unreachable at
+ * connect, or has restarted, is checked before its first response counts. Thread-safe.
+ */
+final class CheckedWire implements Wire {
+    /** How long a check's result is reused, so that an unsuitable server is not checked on every request. */
+    private static final long RECHECK = TimeUnit.SECONDS.toNanos(1);
+
+    private static final String CALL = "check";
+
+    private final Wire wire;
+    private final Requirements requirements;
+
+    /** The run id that last passed. */
+    private volatile String approved = "";
+
+    // Guarded by this.
+    private @Nullable CompletableFuture<?> check;
+    private String checkedRun = "";
+    private long checkedAt;
+
+    CheckedWire(Wire wire, Requirements requirements) {
+        this.wire = wire;
+        this.requirements = requirements;
+    }
+
+    @Override
+    public CompletableFuture<List<Object>> run(
+            Script script, boolean whole, List<String> keys, List<String> arguments) {
+        if (script == Script.PROBE) {
+            return probe(arguments.get(0));
+        }
+        return wire.run(script, whole, keys, arguments).thenCompose(response -> {
+            String run = response.size() > 1 ? String.valueOf(response.get(1)) : "";
+            if (run.isEmpty() || run.equals(approved)) {
+                return CompletableFuture.completedFuture(response);
+            }
+            return check(run).handle((unused, failure) -> {
+                if (!run.equals(approved)) {
+                    throw new CompletionException(new Silence(Failures.why(failure), true, null));
+                }
+                return response;
+            });
+        });
+    }
+
+    private CompletableFuture<?> check(String run) {
+        CompletableFuture<Boolean> result = new CompletableFuture<>();
+        synchronized (this) {
+            if (check != null && run.equals(checkedRun) && System.nanoTime() - checkedAt < RECHECK) {
+                return check;
+            }
+            check = result;
+            checkedRun = run;
+            checkedAt = System.nanoTime();
+        }
+        CompletableFuture<?> unused = probe(CALL)
+                .handle((response, failure) ->
+                        failure == null ? result.complete(true) : result.completeExceptionally(failure));
+        return result;
+    }
+
+    private CompletableFuture<List<Object>> probe(String call) {
+        return wire.run(Script.PROBE, true, List.of(), List.of(call)).thenApply(response -> {
+            if (response.size() == 3 && call.equals(response.get(0))) {
+                String problem = requirements.problem(name(), String.valueOf(response.get(2)));
+                if (problem != null) {
+                    throw new CompletionException(new Silence(Failures.UNSUITABLE + problem, false, null));
+                }
+                approved = String.valueOf(response.get(1));
+            }
+            return response;
+        });
+    }
+
+    @Override
+    public String name() {
+        return wire.name();
+    }
+
+    @Override
+    public void distrust(String why) {
+        wire.distrust(why);
+    }
+
+    @Override
+    public void close() {
+        wire.close();
+    }
+}

@@ -1,0 +1,52 @@
+package dev.mortise.lock.redlock;
+
+import dev.mortise.lock.LockStoreException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.util.Properties;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/** Refuses versions of Redisson and Netty that do not work. The application chooses them. */
+final class Libraries {
+    private static final Pattern SUPPORTED_REDISSON = Pattern.compile("(3\\.(5[2-9]|[6-9]\\d)|4)\\..*");
+
+    private Libraries() {}
+
+    /** Runs code that connects. A shaded Redisson may not state its version, and is then judged by whether it links. */
+    static <T> T using(Supplier<T> connect) {
+        String version = redissonVersion();
+        if (version != null && !SUPPORTED_REDISSON.matcher(version).matches()) {
+            throw unsupported("Redisson " + version + " is not supported", null);
+        }
+        try {
+            return connect.get();
+        } catch (LinkageError e) {
+            throw unsupported("Redisson or Netty is missing or has an unsupported version (" + e + ")", e);
+        }
+    }
+
+    private static LockStoreException unsupported(String what, @Nullable Throwable cause) {
+        return LockStoreException.permanentFailure(
+                "Redlock",
+                "open: " + what,
+                "use Redisson 3.52 or 4, and one version of Netty 4.1 or 4.2 for all its modules",
+                false,
+                cause);
+    }
+
+    private static @Nullable String redissonVersion() {
+        try (InputStream in = Libraries.class
+                .getClassLoader()
+                .getResourceAsStream("META-INF/maven/org.redisson/redisson/pom.properties")) {
+            Properties properties = new Properties();
+            if (in != null) {
+                properties.load(in);
+            }
+            return properties.getProperty("version");
+        } catch (IOException e) {
+            return null;
+        }
+    }
+}

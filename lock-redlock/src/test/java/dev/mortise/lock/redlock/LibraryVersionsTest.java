@@ -1,0 +1,112 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreUri;
+import io.netty.util.Version;
+import java.io.File;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.redisson.Redisson;
+import org.redisson.api.RedissonClient;
+import org.redisson.config.Config;
+
+/** The application chooses the versions of Redisson and Netty. The POM copies the other ones to {@code target/versions}. */
+@Slow("starts a JVM for each combination")
+class LibraryVersionsTest {
+    @ParameterizedTest
+    @CsvSource({
+        "redisson-3.52, netty-4.1, both routes work on Netty 4.1.",
+        "redisson-3.52, '', both routes work on Netty 4.2.",
+        "redisson-4.0, netty-4.1, both routes work on Netty 4.1.",
+        "'', netty-4.1, both routes work on Netty 4.1.",
+        "redisson-3.49, netty-4.1, Redisson 3.49.0 is not supported; use Redisson 3.52 or 4",
+        "'', netty-missing, use Redisson 3.52 or 4"
+    })
+    void locksOrNamesTheVersionNeeded(String redisson, String netty, String says, @TempDir Path folder)
+            throws Exception {
+        List<String> classPath =
+                new ArrayList<>(List.of(System.getProperty("java.class.path").split(File.pathSeparator, -1)));
+        for (String other : List.of(redisson, netty)) {
+            if (!other.isEmpty()) {
+                String prefix = other.substring(0, other.indexOf('-') + 1);
+                classPath.removeIf(entry -> new File(entry).getName().startsWith(prefix));
+                classPath.add("target/versions/" + other + "/*");
+            }
+        }
+        Path output = folder.resolve("output");
+        try (Deployment three = new Deployment(3)) {
+            three.initialise();
+            Process process = new ProcessBuilder(
+                            Path.of(System.getProperty("java.home"), "bin", "java")
+                                    .toString(),
+                            "-XX:TieredStopAtLevel=1",
+                            "-cp",
+                            String.join(File.pathSeparator, classPath),
+                            Application.class.getName(),
+                            three.direct())
+                    .redirectErrorStream(true)
+                    .redirectOutput(output.toFile())
+                    .start();
+            try {
+                assertThat(process.waitFor(2, TimeUnit.MINUTES)).isTrue();
+            } finally {
+                process.destroyForcibly();
+            }
+        }
+        assertThat(Files.readString(output)).contains(says);
+    }
+
+    static final class Application {
+        public static void main(String[] arguments) throws InterruptedException {
+            use(new RedlockProvider()
+                    .open(StoreUri.parse(arguments[0], Map.of()), Deployment.context(Deployment.CALL_TIMEOUT)));
+            OwnClients.run(arguments[0]);
+        }
+
+        static void use(LockBackend backend) throws InterruptedException {
+            try (backend) {
+                Holds holds = new Holds();
+                Duration lease = Duration.ofSeconds(30);
+                Hold hold = holds.sure(backend, "name", lease);
+                assertThat(holds.take(backend, "name", lease)).isEmpty();
+                assertThat(holds.renew(backend, hold)).isTrue();
+                assertThat(holds.release(backend, hold)).isTrue();
+            }
+        }
+    }
+
+    /** Apart, so that {@link Application} loads without the libraries. */
+    private static final class OwnClients {
+        static void run(String uri) throws InterruptedException {
+            List<RedissonClient> clients = new ArrayList<>();
+            try {
+                for (String address : uri.substring("redlock://".length()).split(",", -1)) {
+                    Config config = new Config().setThreads(1).setNettyThreads(1);
+                    config.useSingleServer()
+                            .setAddress("redis://" + address)
+                            .setRetryAttempts(0)
+                            .setConnectionMinimumIdleSize(1);
+                    clients.add(Redisson.create(config));
+                }
+                Application.use(RedlockLocks.over(clients));
+            } finally {
+                clients.forEach(RedissonClient::shutdown);
+            }
+            System.out.println("both routes work on Netty "
+                    + Version.identify().get("netty-common").artifactVersion());
+        }
+    }
+}

@@ -1,0 +1,200 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.TcpProxy;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Only servers that were admitted on purpose vote. Servers 0 to 2 are the members, and server 3 is new. */
+class MembershipTest {
+    private static final Duration LEASE = Duration.ofSeconds(3);
+    private static final Duration SOON = Duration.ofSeconds(30);
+
+    private final Deployment deployment = Deployment.threeDurable();
+    private final Holds holds = new Holds();
+
+    @BeforeEach
+    void addServer() {
+        deployment.add(new RedisServer());
+    }
+
+    @AfterEach
+    void close() {
+        deployment.close();
+    }
+
+    private String uri(int... servers) {
+        return IntStream.of(servers)
+                .mapToObj(i -> "127.0.0.1:" + deployment.proxies.get(i).port())
+                .collect(Collectors.joining(",", "redlock://", ""));
+    }
+
+    private LockBackend client(String uri) {
+        return deployment.opened(
+                new RedlockProvider().open(StoreUri.parse(uri, Map.of()), Deployment.context(Deployment.CALL_TIMEOUT)));
+    }
+
+    private RedisServer server(int index) {
+        return deployment.servers.get(index);
+    }
+
+    private void forgetMembership() {
+        for (RedisServer server : deployment.servers) {
+            for (Object field : (List<?>) server.ask("HKEYS", StoredLayout.META)) {
+                if (((String) field).matches("gen.*|list .*")) {
+                    server.ask("HDEL", StoredLayout.META, (String) field);
+                }
+            }
+        }
+    }
+
+    /** A holder with the old list that cannot reach server 1, so that its lease stands on 0 and 2. */
+    private LockBackend holderWithoutServer1() throws Exception {
+        TcpProxy dead = new TcpProxy(server(1).port());
+        dead.refuse(true);
+        deployment.proxies.add(dead);
+        return client(uri(0, 4, 2));
+    }
+
+    private void compete(LockBackend holder, Hold hold, LockBackend rival, Duration time) {
+        await().during(time).atMost(SOON).until(() -> {
+            try {
+                holds.renew(holder, hold);
+                holds.take(rival, "x", LEASE);
+            } catch (LockStoreException e) {
+                // No majority is a safe result.
+            }
+            holds.judge(false);
+            return true;
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"empty", "of another deployment"})
+    void serverThatWasNotAdmittedHasNoVote(String state) throws Exception {
+        if (!state.equals("empty")) {
+            try (Deployment other = new Deployment(2)) {
+                RedlockLocks.initialise(
+                        other.direct() + ",127.0.0.1:" + server(3).port(), deployment.options());
+            }
+        }
+        LockBackend holder = holderWithoutServer1();
+        Hold hold = holds.sure(holder, "x", LEASE);
+        LockBackend rival = client(uri(0, 1, 3));
+        compete(holder, hold, rival, LEASE.plusSeconds(2));
+        assertThat(holds.renew(holder, hold)).isTrue();
+        assertThat(holds.take(rival, "y", LEASE)).as("by the two members").isPresent();
+    }
+
+    @Test
+    void twoEmptyServersDoNotOutvoteAMember() {
+        deployment.add(new RedisServer());
+        assertThatThrownBy(() -> client(uri(0, 3, 4))).hasMessageContaining("not the recorded members");
+        assertThatThrownBy(() -> RedlockLocks.replace(uri(0, 3, 4), Map.of()))
+                .hasMessageContaining("replace fewer servers");
+    }
+
+    @Test
+    void replacementIsSafeWhileTheOldServerAndItsClientsRun() throws Exception {
+        LockBackend rival = client(uri(0, 1, 3));
+        LockBackend holder = holderWithoutServer1();
+        Hold hold = holds.sure(holder, "x", LEASE);
+        compete(holder, hold, rival, LEASE);
+        assertThat(RedlockLocks.replace(uri(0, 1, 3), Map.of()))
+                .singleElement()
+                .asString()
+                .contains("is a member");
+        assertThat(Deployment.votes(server(3))).isFalse();
+        compete(holder, hold, rival, LEASE.plusSeconds(1));
+        assertThat(holder.renew(List.of(hold.grant)).live()).isEmpty();
+        assertThat(RedlockLocks.replace(uri(0, 1, 3), Map.of()))
+                .singleElement()
+                .asString()
+                .contains("nothing to do");
+        assertThatThrownBy(() -> RedlockLocks.replace(uri(0, 1, 2), Map.of())).hasMessageContaining("from elsewhere");
+        server(0).kill();
+        holds.sure(rival, "y", LEASE);
+    }
+
+    @Test
+    void leaseSurvivesTheReplacementOfADeadServer() throws Exception {
+        try (LockClient old = LockClient.connect(uri(0, 1, 2), Map.of("lease", "3s"));
+                Lease lease = old.lock("x").acquire()) {
+            await().until(() -> deployment.servers.stream()
+                    .limit(3)
+                    .allMatch(server ->
+                            server.ask("EXISTS", Deployment.lockKey("x")).equals(1L)));
+            server(2).kill();
+            RedlockLocks.replace(uri(0, 1, 3), Map.of());
+            await().atMost(SOON).until(() -> Deployment.votes(server(3)));
+            assertThat(holds.take(client(uri(0, 1, 3)), "x", LEASE)).isEmpty();
+            assertThat(lease.isHeld()).isTrue();
+        }
+    }
+
+    @Test
+    void replacementWithALostResponseCanBeRepeated() throws Exception {
+        var lost = deployment.proxies.get(1).loseReplyTo(request -> request.contains(Script.ENROL.sha()));
+        await().atMost(SOON)
+                .ignoreExceptionsInstanceOf(LockStoreException.class)
+                .until(() -> !RedlockLocks.replace(uri(0, 1, 3), Map.of()).isEmpty());
+        assertThat(lost.getAsBoolean()).isTrue();
+        server(0).kill();
+        holds.sure(client(uri(0, 1, 3)), "x", LEASE);
+    }
+
+    @Test
+    void otherAddressesOfTheMembersAreLearned() {
+        String direct = deployment.servers.stream()
+                .limit(3)
+                .map(server -> "127.0.0.1:" + server.port())
+                .collect(Collectors.joining(",", "redlock://", ""));
+        client(direct);
+        await().until(() -> ((List<?>) server(1).ask("HKEYS", StoredLayout.META))
+                .stream()
+                        .anyMatch(field ->
+                                field.toString().contains(":" + server(0).port())));
+        server(0).ask("FLUSHALL");
+        await().atMost(SOON).until(() -> Deployment.hasState(server(0)));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1, 2})
+    void deploymentOfLayout1GetsAMembership(int restarted) throws Exception {
+        forgetMembership();
+        deployment.servers.subList(0, restarted).forEach(RedisServer::restart);
+        holds.sure(client(uri(0, 1, 2)), "x", LEASE);
+        await().atMost(SOON).until(() -> deployment.servers.stream().limit(3).allMatch(Deployment::votes));
+        client(uri(0, 1, 3)).close();
+        assertThat(Deployment.hasState(server(3))).isFalse();
+    }
+
+    /** Release b0ef2bb readmits a server without a generation. */
+    @Test
+    void memberThatAnOldClientReadmittedVotes() throws Exception {
+        server(0).ask("HDEL", StoredLayout.META, "gen");
+        LockBackend client = client(uri(0, 1, 2));
+        await().until(() -> server(0).ask("HGET", StoredLayout.META, "gen") != null);
+        server(1).kill();
+        holds.sure(client, "x", LEASE);
+    }
+}

@@ -1,0 +1,103 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.TcpProxy;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** "Held" means that somebody else has the lock. */
+class SplitVoteTest {
+    private static final Duration LEASE = Duration.ofSeconds(30);
+
+    private final Deployment three = new Deployment(3);
+    private final Holds holds = new Holds();
+
+    @BeforeEach
+    void initialise() {
+        three.initialise();
+    }
+
+    @AfterEach
+    void close() {
+        three.close();
+    }
+
+    /** Each client is nearer to another server. */
+    @ParameterizedTest
+    @ValueSource(strings = {"all up", "one killed", "one paused"})
+    void oneOfFourSimultaneousCallersWins(String servers) throws Exception {
+        List<LockClient> clients = new ArrayList<>();
+        List<TcpProxy> proxies = new ArrayList<>();
+        try {
+            for (int client = 0; client < 4; client++) {
+                List<String> hosts = new ArrayList<>();
+                for (int i = 0; i < 3; i++) {
+                    TcpProxy proxy = new TcpProxy(three.servers.get(i).port());
+                    proxy.delayReplies(Duration.ofMillis(i == client % 3 ? 0 : 1));
+                    proxies.add(proxy);
+                    hosts.add("127.0.0.1:" + proxy.port());
+                }
+                clients.add(LockClient.connect("redlock://" + String.join(",", hosts)));
+                clients.get(client).lock("warm").run(lease -> {});
+            }
+            switch (servers) {
+                case "one killed" -> three.servers.get(2).kill();
+                case "one paused" -> three.servers.get(2).signal("STOP");
+                default -> {}
+            }
+            for (int round = 0; round < 40; round++) {
+                String name = "job-" + round;
+                List<CompletableFuture<Optional<Lease>>> tries = clients.stream()
+                        .map(client -> client.lock(name).tryAcquireAsync(Duration.ZERO))
+                        .toList();
+                assertThat(tries.stream().flatMap(each -> each.join().stream()))
+                        .as("winners of round %d", round)
+                        .hasSize(1);
+            }
+        } finally {
+            clients.forEach(LockClient::close);
+            proxies.forEach(TcpProxy::close);
+        }
+    }
+
+    @Test
+    void keysOfCrashedRivalsAreARefusalThatLeavesNothing() throws Exception {
+        three.servers.get(0).ask("SET", Deployment.lockKey("x"), "one 1", "PX", "30000");
+        three.servers.get(1).ask("SET", Deployment.lockKey("x"), "two 2", "PX", "30000");
+        assertThat(holds.take(three.client(), "x", LEASE)).isEmpty();
+        assertThat(three.servers.get(2).ask("EXISTS", Deployment.lockKey("x"))).isEqualTo(0L);
+    }
+
+    /** Proposals on broken connections arrive after their release. */
+    @Test
+    void ownLeftoversAreRemoved() throws Exception {
+        LockBackend client = three.client(Duration.ofSeconds(1));
+        Claim failed = Holds.claim("x", LEASE);
+        three.proxies.forEach(proxy -> proxy.requests(TcpProxy.Mode.DROP));
+        assertThatThrownBy(() -> client.acquire(failed, Duration.ZERO)).isInstanceOf(LockStoreException.class);
+        three.proxies.forEach(TcpProxy::heal);
+        three.proxies.forEach(TcpProxy::cut);
+        await().ignoreExceptions().until(() -> !client.release(failed));
+        // The client's retries of that release are over.
+        await().during(Duration.ofMillis(1500)).until(() -> client.holder("x").isEmpty());
+        three.servers.forEach(s -> s.ask("SET", Deployment.lockKey("x"), failed.owner() + " 1", "PX", "30000"));
+        assertThat(holds.take(client, "x", LEASE)).isPresent();
+    }
+}

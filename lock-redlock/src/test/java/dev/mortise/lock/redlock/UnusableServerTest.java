@@ -1,0 +1,139 @@
+package dev.mortise.lock.redlock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.TcpProxy;
+import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** An unusable minority gets no vote and hinders nobody. An unusable majority is an error that names the remedy. */
+class UnusableServerTest {
+    private static final Duration LEASE = Duration.ofSeconds(20);
+
+    private final Deployment three = new Deployment(3);
+    private final Holds holds = new Holds();
+
+    @AfterEach
+    void close() {
+        three.close();
+    }
+
+    private static void configure(RedisServer server, String commands) {
+        for (String command : commands.split(";", -1)) {
+            server.ask(command.split(" ", -1));
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "CONFIG SET maxmemory-policy volatile-lru;CONFIG SET maxmemory 1gb, accept-eviction=true",
+        "CONFIG SET replica-read-only no;REPLICAOF 127.0.0.1 0, not a master",
+        "ACL SETUSER default -info, INFO failed",
+        "ACL SETUSER default -time, TIME failed",
+        "ACL SETUSER default -evalsha, evalsha",
+        "CONFIG SET requirepass other, NOAUTH"
+    })
+    void misconfiguredServers(String commands, String says) throws Exception {
+        three.initialise();
+        configure(three.servers.get(0), commands);
+        LockBackend client = three.client();
+        holds.sure(client, "x", LEASE);
+        three.servers.get(1).kill();
+        assertThatThrownBy(() -> holds.take(client, "y", LEASE)).hasMessageContaining(says);
+        configure(three.servers.get(2), commands);
+        assertThatThrownBy(three::client).isInstanceOf(LockStoreException.class).hasMessageContaining(says);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"SET", "GET", "HMGET"})
+    void errorNamesTheMissingCommand(String command) {
+        three.initialise();
+        LockBackend client = three.client();
+        three.servers.forEach(server -> server.ask("ACL", "SETUSER", "default", "-" + command));
+        assertThatThrownBy(() -> holds.take(client, "x", LEASE))
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.isTransient()).isFalse())
+                .hasMessageContaining(command + " failed");
+    }
+
+    @Test
+    void errorNamesARenamedCommand() {
+        try (Deployment managed = new Deployment(3, "--rename-command", "TIME", "hidden")) {
+            assertThatThrownBy(managed::client).hasMessageContaining("TIME failed");
+        }
+    }
+
+    @Test
+    void advisoryCommandsAndAnEvictionPolicyWithoutALimitAreNoObstacle() throws Exception {
+        three.servers.forEach(server ->
+                configure(server, "CONFIG SET maxmemory-policy allkeys-lru;ACL SETUSER default -ping -client -config"));
+        three.initialise();
+        assertThat(holds.take(three.client(), "x", LEASE)).isPresent();
+    }
+
+    @Test
+    void evictionCanBeAccepted() throws Exception {
+        three.servers.forEach(
+                server -> configure(server, "CONFIG SET maxmemory-policy volatile-lru;CONFIG SET maxmemory 1gb"));
+        three.option("accept-eviction", "true").initialise();
+        assertThat(holds.take(three.client(), "x", LEASE)).isPresent();
+    }
+
+    /** With a node timeout of 30 s, a connect that waited for the server would not finish in time. */
+    @Test
+    void silentServerDoesNotDelayAConnect() throws Exception {
+        three.option("attempt", "1m").option("longest-lease", "1m").initialise();
+        three.servers.get(0).signal("STOP");
+        LockBackend client = CompletableFuture.supplyAsync(() -> three.client(Duration.ofMinutes(2)))
+                .get(10, TimeUnit.SECONDS);
+        assertThat(holds.take(client, "x", LEASE)).isPresent();
+    }
+
+    @Test
+    void serverThatWasSilentAtConnectIsCheckedBeforeItVotes() {
+        three.initialise();
+        configure(three.servers.get(0), "CONFIG SET maxmemory-policy volatile-lru;CONFIG SET maxmemory 1gb");
+        three.servers.get(0).signal("STOP");
+        LockBackend client = three.client();
+        three.servers.get(0).signal("CONT");
+        three.servers.get(1).kill();
+        await().untilAsserted(() ->
+                assertThatThrownBy(() -> holds.take(client, "x", LEASE)).hasMessageContaining("may evict locks"));
+    }
+
+    @Test
+    void everyCallSurvivesSilentlyDroppedConnections() throws Exception {
+        three.initialise();
+        LockBackend client = three.client();
+        Hold hold = overDroppedConnections(() -> holds.take(client, "x", LEASE)).orElseThrow();
+        assertThat(overDroppedConnections(() -> holds.renew(client, hold))).isTrue();
+        assertThat(overDroppedConnections(() -> client.holder("x"))).isPresent();
+        assertThat(overDroppedConnections(() -> holds.release(client, hold))).isTrue();
+    }
+
+    /** The network works again before the client's timeout, so only what it has sent by then is lost. */
+    private <T> T overDroppedConnections(Callable<T> call) throws Exception {
+        three.proxies.forEach(proxy -> proxy.requests(TcpProxy.Mode.DROP));
+        CompletableFuture<Void> healed = CompletableFuture.runAsync(
+                () -> three.proxies.forEach(TcpProxy::heal),
+                CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS));
+        T result = call.call();
+        healed.join();
+        return result;
+    }
+}
