@@ -27,6 +27,7 @@ final class Commands {
                 .addSubcommand("stores", stores())
                 .addSubcommand("tck", tck())
                 .addSubcommand("init", init())
+                .addSubcommand("replace", replace())
                 .usageMessage(usage("Runs commands under distributed locks. docs/command-line.md is the manual."));
     }
 
@@ -127,9 +128,9 @@ final class Commands {
                                         "Exit code: 0 all tested rules hold; 1 one is broken; 64 usage; 69 store; 128+n signal n."));
     }
 
-    private static CommandSpec init() {
+    private static CommandSpec forRedlock(String name) {
         return CommandSpec.create()
-                .name("init")
+                .name(name)
                 .addPositional(PositionalParamSpec.builder()
                         .index("0")
                         .arity("0..1")
@@ -139,7 +140,20 @@ final class Commands {
                         .build())
                 .addOption(option())
                 .addOption(passwordFile())
-                .addOption(help())
+                .addOption(help());
+    }
+
+    private static CommandSpec replace() {
+        return forRedlock("replace")
+                .usageMessage(usage("For operators of Redlock: replaces a server. URI is the new list of servers.")
+                        .footer(
+                                "",
+                                "The server that is no longer listed loses its vote at once. The new one must be empty,"
+                                        + " and votes after the longest lease."));
+    }
+
+    private static CommandSpec init() {
+        return forRedlock("init")
                 .usageMessage(
                         usage("For operators of Redlock: lets servers vote at once that are new or have lost their"
                                         + " data, instead of after the longest lease.")
@@ -219,7 +233,7 @@ final class Commands {
                         + see;
             }
             return e.getCommandLine().getParent() == null
-                    ? "there is no such command: run, status, stores, tck and init are" + see
+                    ? "there is no such command; expected run, status, stores, tck, init or replace" + see
                     : "there is one argument too many"
                             + (e.getCommandLine().getCommandName().equals("run")
                                     ? "; a command to run goes behind two dashes: -- COMMAND"

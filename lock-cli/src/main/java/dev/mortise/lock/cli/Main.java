@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
@@ -88,7 +89,8 @@ final class Main {
             return 0;
         }
         if (!parsed.hasSubcommand()) {
-            throw new Failure(Failure.USAGE, "say what to do: run, status, stores, tck or init; see mortise --help");
+            throw new Failure(
+                    Failure.USAGE, "say what to do: run, status, stores, tck, init or replace; see mortise --help");
         }
         ParseResult command = parsed.subcommand();
         String verb = command.commandSpec().name();
@@ -98,7 +100,7 @@ final class Main {
         return switch (verb) {
             case "run" -> RunOptions.read(command, arguments, dashes).call();
             case "status" -> status(command, arguments, dashes);
-            case "init" -> init(command);
+            case "init", "replace" -> administer(verb, command);
             case "tck" -> tck(command);
             default -> stores();
         };
@@ -128,13 +130,17 @@ final class Main {
         return 0;
     }
 
-    private int init(ParseResult parsed) throws Failure {
+    private int administer(String verb, ParseResult parsed) throws Failure {
         String uri = parsed.matchedPositionalValue(0, null);
         if (uri == null) {
-            throw new Failure(Failure.USAGE, "name the servers: mortise init redlock://HOST:PORT,HOST:PORT,HOST:PORT");
+            throw new Failure(
+                    Failure.USAGE, "name the servers: mortise " + verb + " redlock://HOST:PORT,HOST:PORT,HOST:PORT");
         }
         Store store = Store.of(uri, parsed).withoutClientOptions().withEnvironmentLogin();
-        RedlockLocks.initialise(store.uri, store.options).forEach(System.out::println);
+        List<String> done = verb.equals("init")
+                ? RedlockLocks.initialise(store.uri, store.options)
+                : RedlockLocks.replace(store.uri, store.options);
+        done.forEach(System.out::println);
         return 0;
     }
 

@@ -123,7 +123,7 @@ final class Store {
         return new Store(uri, login, file == null ? inherited : inherited.with("password-file", file), isDefault);
     }
 
-    /** For {@code tck} and {@code init}, which must accept the URI that a deployment's clients use. */
+    /** For {@code tck}, {@code init} and {@code replace}, which must accept the URI that a deployment's clients use. */
     Store withoutClientOptions() {
         UriText text = UriText.of(uri);
         List<String> unused = Stream.of("lease", "label", "outage-limit", "token-epoch")

@@ -1,10 +1,12 @@
 package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -57,6 +59,24 @@ class RedlockOutliveTest extends Outliving {
         servers.get(3).signal("STOP");
         Mortise next = next();
         assertThat(next.exit()).as(next.err()).isZero();
+    }
+
+    @Test
+    void replacesAServer() throws Exception {
+        servers.set(0, new RedisServer()).close();
+        Mortise replace = Mortise.start(processes, folder, "replace", uri());
+        assertThat(replace.exit()).as(replace.err()).isZero();
+        assertThat(replace.out()).contains(servers.get(0).port() + " is a member");
+        Mortise next = next();
+        assertThat(next.exit()).as(next.err()).isZero();
+    }
+
+    @Test
+    void runReadmitsARestartedServer() {
+        RedisServer restarted = servers.get(0);
+        restarted.restart();
+        await().atMost(Duration.ofMinutes(1))
+                .until(() -> next().exit() == 0 && restarted.ask("HGET", "mortise:redlock", "run") != null);
     }
 
     /** Three of five are gone: one line with each of them, and nothing has run. */
