@@ -77,6 +77,70 @@
           <scope>test</scope>
         </dependency>
       </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-dependency-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- For JedisVersionTest. -->
+                <id>jedis-versions</id>
+                <phase>process-test-classes</phase>
+                <goals>
+                  <goal>copy</goal>
+                </goals>
+                <configuration>
+                  <artifactItems>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>3.10.0</version>
+                      <outputDirectory>${project.build.directory}/jedis/3.10.0</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>5.2.0</version>
+                      <outputDirectory>${project.build.directory}/jedis/5.2.0</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>6.0.0</version>
+                      <outputDirectory>${project.build.directory}/jedis/6.0.0</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>7.0.0</version>
+                      <outputDirectory>${project.build.directory}/jedis/7.0.0</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>7.5.3</version>
+                      <outputDirectory>${project.build.directory}/jedis/7.5.3</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>redis.clients</groupId>
+                      <artifactId>jedis</artifactId>
+                      <version>8.0.0</version>
+                      <outputDirectory>${project.build.directory}/jedis/8.0.0</outputDirectory>
+                    </artifactItem>
+                    <artifactItem>
+                      <groupId>org.apache.commons</groupId>
+                      <artifactId>commons-pool2</artifactId>
+                      <version>2.13.1</version>
+                      <outputDirectory>${project.build.directory}/jedis/8.0.0</outputDirectory>
+                    </artifactItem>
+                  </artifactItems>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
       <id>only-lock-redis</id>

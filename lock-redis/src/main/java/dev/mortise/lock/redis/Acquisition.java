@@ -10,7 +10,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -21,9 +20,6 @@ import redis.clients.jedis.exceptions.JedisNoScriptException;
 final class Acquisition {
     /** The retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(20);
-
-    /** The retry delay of a waiter that found the queue full. */
-    private static final long NO_PLACE = TimeUnit.MILLISECONDS.toNanos(50);
 
     private final Settings settings;
     private final Connections connections;
@@ -98,9 +94,7 @@ final class Acquisition {
                     continue;
                 }
                 // A key ends after its last millisecond.
-                long comesBack =
-                        reply.rest() < 0 ? NO_PLACE : rest.plusMillis(1).toNanos();
-                long token = hints.await(place, end, comesBack);
+                long token = hints.await(place, end, rest.plusMillis(1).toNanos());
                 if (Thread.interrupted()) {
                     throw new InterruptedException();
                 }
@@ -147,6 +141,7 @@ final class Acquisition {
             return connections.call(
                     Connections.Lane.ACQUIRES,
                     settings.slot(keys),
+                    null,
                     // No request may outlast the patience plus one call timeout.
                     end.plus(callTimeout).part(callTimeout),
                     (link, wait) -> {

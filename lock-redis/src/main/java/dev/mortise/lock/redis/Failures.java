@@ -32,7 +32,40 @@ final class Failures {
             "ASK",
             "NOSCRIPT");
 
+    /** The server has lost its role as master, so that the address may by now lead to another one. */
+    private static final Set<String> DEMOTED = Set.of("READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS");
+
     private Failures() {}
+
+    static boolean isDemoted(JedisDataException error) {
+        return DEMOTED.contains(code(error));
+    }
+
+    /** Whether a Cluster is in the middle of a failover or of moving a slot. */
+    static boolean isSettling(JedisDataException error) {
+        return code(error).equals("CLUSTERDOWN") || code(error).equals("TRYAGAIN");
+    }
+
+    static boolean isUnknownCommand(JedisDataException error) {
+        return String.valueOf(error.getMessage()).startsWith("ERR unknown command");
+    }
+
+    /** Whether the server closes the connection after this reply. */
+    static boolean refusesConnection(JedisDataException error) {
+        String message = String.valueOf(error.getMessage());
+        return message.startsWith("ERR max number of clients") || message.startsWith("DENIED");
+    }
+
+    /** A call in a Cluster ran out of time while it followed redirects. */
+    static StoreFailure stillRedirected(JedisDataException error) {
+        return StoreFailure.unavailable(
+                "no time is left to follow " + error.getMessage(), "try again when the slot has moved", false, error);
+    }
+
+    /** A failure to get a connection. */
+    static StoreFailure beforeSending(JedisException error, String server) {
+        return error instanceof JedisDataException reply ? answered(reply) : disconnected(error, false, server);
+    }
 
     /** Adds the first failure of a retried call to its final timeout, which alone would hide the cause. */
     static StoreFailure after(StoreFailure last, @Nullable StoreFailure first) {
@@ -65,6 +98,20 @@ final class Failures {
 
     /** The server answered with an error. */
     static StoreFailure answered(JedisDataException error) {
+        String what = String.valueOf(error.getMessage());
+        if (what.startsWith("DENIED")) {
+            return new StoreFailure(
+                    "the server is in protected mode and takes no clients of other machines",
+                    "give its users passwords, then set protected-mode to no",
+                    false,
+                    error);
+        }
+        if (refusesConnection(error)) {
+            return StoreFailure.temporary(what, "let it take more clients (maxclients), or close some", false, error);
+        }
+        if (what.contains("cluster support disabled")) {
+            return new StoreFailure(what, "it is no server of a Cluster: use redis://", false, error);
+        }
         String code = code(error);
         String advice = switch (code) {
             case "READONLY" -> "it is a replica: give the address of the master, or redis+sentinel://";
@@ -80,7 +127,6 @@ final class Failures {
             case "MOVED", "ASK", "CROSSSLOT" -> "it belongs to a Cluster: use redis+cluster://";
             default -> "see the log of the server";
         };
-        String what = String.valueOf(error.getMessage());
         if (code.equals("NOPERM")) {
             what = (what.contains(code) ? "" : code + " ") + what + Script.commandOf(what);
         }
@@ -107,7 +153,9 @@ final class Failures {
         }
         String what = root instanceof java.net.SocketTimeoutException
                 ? "no answer in time from " + server
-                : server + ": " + (root.getMessage() == null ? root.toString() : root.getMessage());
+                : root instanceof java.net.UnknownHostException
+                        ? "the host of " + server + " is not known"
+                        : server + ": " + (root.getMessage() == null ? root.toString() : root.getMessage());
         return StoreFailure.unavailable(what, "check that the server runs and can be reached", effect, error);
     }
 }

@@ -1,124 +1,136 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
-import java.io.IOException;
+import dev.mortise.lock.internal.Threads;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.net.SocketTimeoutException;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-import org.jspecify.annotations.Nullable;
+import java.util.concurrent.locks.ReentrantLock;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Connection;
+import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Protocol;
 import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisDataException;
+import redis.clients.jedis.exceptions.JedisException;
+import redis.clients.jedis.exceptions.JedisNoScriptException;
 
 /**
- * One connection, for one thread at a time; but for {@link #killIfLate} and {@link #kill}, which any thread may call.
- *
- * <p>Each call has a deadline, after which {@link Connections} closes the socket. The limits of a socket are for each single
- * read, so that an answer that trickles in never meets them; there are none for a write; and reading with one costs two
- * calls of the system more, a tenth of an exchange with the same machine. So our own connections have none.
+ * One loan of a Jedis connection, with a deadline for each exchange that the {@link Watchdog} enforces. For one thread at
+ * a time, except that any thread may kill it.
  */
 final class Link {
+    private static final Logger LOG = System.getLogger(Link.class.getName());
     private static final long NONE = 0;
     private static final long KILLED = 2;
+    private static final long RETURNED = 4;
 
-    final Connections.Server server;
+    final HostAndPort server;
 
-    /** When the call under way must be over, by {@link System#nanoTime}, made odd; or one of the even ones above. */
-    private final AtomicLong deadline = new AtomicLong(NONE);
-
-    /** While it is being opened there is a socket already, and no connection yet. */
-    private volatile @Nullable AutoCloseable socket;
-
-    private volatile @Nullable Connection connection;
-    private int ownTimeout;
-
-    /** Whether it was closed because an answer did not come in time. */
-    private volatile boolean late;
-
-    /** When it was last used, by {@link System#nanoTime}. */
-    long used;
-
-    /** Whether its server is asked for what another still keeps. ASKING is for one request, so it precedes each. */
+    /** Whether the requests follow an {@code ASK}. ASKING is valid for one request, so it precedes each. */
     boolean asking;
 
-    Link(Connections.Server server) {
+    private final Connection connection;
+    private final Watchdog watchdog;
+    private final int ownTimeout;
+
+    /** The deadline by {@link System#nanoTime}, made odd; or one of the even states above. */
+    private final AtomicLong deadline = new AtomicLong(NONE);
+
+    /**
+     * Keeps a close from overlapping a write. Jedis would send its buffer a second time when it closes, and would
+     * reconnect without login or database when it writes to a closed socket.
+     */
+    private final ReentrantLock writing = new ReentrantLock();
+
+    private volatile boolean late;
+    private boolean sent;
+
+    Link(HostAndPort server, Connection connection, Watchdog watchdog) {
         this.server = server;
-    }
-
-    /** Before it is opened: so that it can be ended meanwhile. */
-    void opens(AutoCloseable socket) {
-        this.socket = socket;
-        if (deadline.get() == KILLED) {
-            kill();
-        }
-    }
-
-    void opened(Connection connection) {
         this.connection = connection;
+        this.watchdog = watchdog;
         ownTimeout = connection.getSoTimeout();
-        if (deadline.get() == KILLED) {
-            kill();
-        }
+        watchdog.add(this);
     }
 
     Connection connection() {
-        Connection c = connection;
-        if (c == null) {
-            throw new IllegalStateException("not open");
-        }
-        return c;
+        return connection;
     }
 
-    /** From now on it is killed when this moment is past. */
+    /** The link is killed if it is still armed at {@code end}. Does nothing to a link that is already dead. */
     void arm(long end) {
-        if (!deadline.compareAndSet(NONE, end | 1)) {
-            throw new JedisConnectionException("the connection was closed");
+        if (deadline.compareAndSet(NONE, end | 1)) {
+            watchdog.wake();
         }
     }
 
-    /** False if it was killed meanwhile. */
-    boolean disarm() {
-        long now = deadline.get();
-        return now != KILLED && deadline.compareAndSet(now, NONE);
+    void disarm() {
+        deadline.updateAndGet(state -> (state & 1) == 1 ? NONE : state);
     }
 
     boolean isArmed() {
         return (deadline.get() & 1) == 1;
     }
 
+    /** Throws if the link was killed or given back. */
+    void requireOpen() {
+        long state = deadline.get();
+        if (state == KILLED || state == RETURNED) {
+            throw new JedisConnectionException("the connection was closed");
+        }
+    }
+
+    void write(Runnable write) {
+        writing.lock();
+        try {
+            requireOpen();
+            write.run();
+        } finally {
+            writing.unlock();
+        }
+    }
+
+    /** Whether a request other than the validating {@code PING} may have reached the server. */
+    boolean hasSent() {
+        return sent;
+    }
+
     /**
-     * Sends all, then reads an answer to each.
+     * Sends all requests, then reads their replies. The deadline does not end a blocked write, so a caller's thread may
+     * only send what fits into the socket's buffer.
      *
-     * @return an answer to each; an error that the server answered is a {@link JedisDataException} among them
-     * @throws JedisConnectionException if not all answers came; the connection is of no use then
+     * @return one reply per request; an error reply is a {@link JedisDataException} in the list
+     * @throws JedisConnectionException if not all replies came; the link is then unusable
      */
     List<Object> exchange(Deadline wait, List<CommandArguments> requests) {
         long left = wait.left();
         if (left <= 0) {
             throw new JedisConnectionException("no time is left for the request");
         }
-        Connection c = connection();
         arm(wait.end());
-        server.watch();
         try {
-            if (ownTimeout > 0) {
-                // Somebody else's, with a limit that is meant for something else.
-                c.setSoTimeout((int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMillis(left) + 1));
-            }
-            for (CommandArguments request : requests) {
-                if (asking) {
-                    c.sendCommand(Protocol.Command.ASKING);
+            write(() -> {
+                connection.setSoTimeout((int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMillis(left) + 1));
+                sent = true;
+                for (CommandArguments request : requests) {
+                    if (asking) {
+                        connection.sendCommand(Protocol.Command.ASKING);
+                    }
+                    connection.sendCommand(request);
                 }
-                c.sendCommand(request);
-            }
-            return asking ? withoutAsking(c.getMany(2 * requests.size())) : c.getMany(requests.size());
+                // Flushes, and reads nothing.
+                List<Object> unused = connection.getMany(0);
+            });
+            return asking
+                    ? withoutAsking(connection.getMany(2 * requests.size()))
+                    : connection.getMany(requests.size());
         } catch (JedisConnectionException e) {
-            throw late ? noAnswer() : e;
+            throw late ? new JedisConnectionException(new SocketTimeoutException("no answer in time")) : e;
         } finally {
             disarm();
         }
@@ -127,7 +139,7 @@ final class Link {
     private static List<Object> withoutAsking(List<Object> all) {
         List<Object> answers = new ArrayList<>();
         for (int i = 0; i < all.size(); i += 2) {
-            // Who may not ask is sent back where he came from, which says less.
+            // A refused ASKING explains more than the redirect that follows it.
             boolean refused = all.get(i) instanceof JedisDataException && all.get(i + 1) instanceof JedisDataException;
             answers.add(all.get(refused ? i : i + 1));
         }
@@ -145,70 +157,73 @@ final class Link {
 
     /** By its digest, and by its text where the server does not have it. An error that it answers is thrown. */
     Object run(Deadline wait, Script script, List<String> keys, List<String> arguments) {
-        Object answer = exchange(wait, List.of(script.run(keys, arguments))).get(0);
-        if (answer instanceof redis.clients.jedis.exceptions.JedisNoScriptException) {
-            answer = exchange(wait, List.of(script.runByText(keys, arguments))).get(0);
+        try {
+            return exchange(wait, script.run(keys, arguments));
+        } catch (JedisNoScriptException e) {
+            return exchange(wait, script.runByText(keys, arguments));
         }
-        if (answer instanceof JedisDataException e) {
+    }
+
+    /** Throws unless the server keeps this connection. An error reply counts: the user may lack the right to ping. */
+    void ping(Deadline wait) {
+        Object reply = exchange(wait, List.of(new CommandArguments(Protocol.Command.PING)))
+                .get(0);
+        if (reply instanceof JedisDataException e && Failures.refusesConnection(e)) {
             throw e;
         }
-        return answer;
-    }
-
-    /** Whether the server answers on it. */
-    boolean isAlive(Deadline wait) {
-        try {
-            // An error is an answer, too: the user need not have the right to ask.
-            List<Object> unused = exchange(wait, List.of(new CommandArguments(Protocol.Command.PING)));
-            return true;
-        } catch (redis.clients.jedis.exceptions.JedisException e) {
-            System.getLogger(Link.class.getName()).log(System.Logger.Level.DEBUG, "idle connection", e);
-            return false;
-        }
-    }
-
-    boolean isUsable() {
-        Connection c = connection;
-        return c != null && !c.isBroken() && deadline.get() == NONE;
-    }
-
-    /** As it was when it was borrowed. */
-    void restore() {
-        connection().setSoTimeout(ownTimeout);
+        sent = false;
     }
 
     void killIfLate(long now) {
         long end = deadline.get();
         if ((end & 1) == 1 && now - end >= 0 && deadline.compareAndSet(end, KILLED)) {
             late = true;
-            kill();
+            Threads.start("mortise-redis-close", this::disconnect);
         }
     }
 
-    boolean isLate() {
-        return late;
-    }
-
-    /** What whoever used it is told, in place of a socket that was closed. */
-    static JedisConnectionException noAnswer() {
-        return new JedisConnectionException(new SocketTimeoutException("no answer in time"));
-    }
-
-    /** Closes the socket under whoever uses it, who gets an exception. */
+    /** Closes the socket under its reader, who gets an exception. Does not block. */
     void kill() {
-        deadline.set(KILLED);
-        for (AutoCloseable each : Arrays.asList(socket, connection == null ? null : (AutoCloseable) this::disconnect)) {
-            try {
-                if (each != null) {
-                    each.close();
-                }
-            } catch (Exception e) {
-                System.getLogger(Link.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
-            }
+        long before = deadline.getAndUpdate(state -> state == RETURNED ? RETURNED : KILLED);
+        if (before != KILLED && before != RETURNED) {
+            Threads.start("mortise-redis-close", this::disconnect);
         }
     }
 
-    private void disconnect() throws IOException {
-        connection().forceDisconnect();
+    /** Returns the connection to its pool, as broken if it was killed. Does not block. */
+    void giveBack() {
+        watchdog.remove(this);
+        if (!connection.isBroken() && deadline.compareAndSet(NONE, RETURNED)) {
+            returnToPool();
+            return;
+        }
+        deadline.set(KILLED);
+        // The pool may open a replacement on this occasion.
+        Threads.start("mortise-redis-close", () -> {
+            disconnect();
+            returnToPool();
+        });
+    }
+
+    private void disconnect() {
+        writing.lock();
+        try {
+            connection.setBroken();
+            connection.disconnect();
+        } catch (JedisException e) {
+            LOG.log(Level.DEBUG, "closing a connection", e);
+        } finally {
+            writing.unlock();
+        }
+    }
+
+    private void returnToPool() {
+        try (Connection borrowed = connection) {
+            if (!borrowed.isBroken()) {
+                borrowed.setSoTimeout(ownTimeout);
+            }
+        } catch (JedisException e) {
+            LOG.log(Level.DEBUG, "returning a connection to its pool", e);
+        }
     }
 }

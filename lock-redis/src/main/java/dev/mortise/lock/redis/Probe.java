@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Protocol;
@@ -27,6 +28,7 @@ final class Probe {
     private final int replicas;
     private final boolean cluster;
     private final Set<String> versions = new HashSet<>();
+    private boolean warnedOfEviction;
 
     /**
      * @param replicas how many are needed
@@ -39,8 +41,10 @@ final class Probe {
     }
 
     /** Checks every server that can be reached; at least one must be. */
-    void lookAtAll(Connections servers, Duration callTimeout, Deadline wait) throws StoreFailure, InterruptedException {
-        Collection<HostAndPort> all = servers.all(wait);
+    void lookAtAll(Connections servers, Duration callTimeout, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        Collection<HostAndPort> all = servers.discover(limit.part(callTimeout));
+        Deadline wait = limit.part(callTimeout);
         // One that hangs leaves the others their share.
         Duration share = all.size() == 1 ? callTimeout : callTimeout.dividedBy(Math.min(4, all.size() + 1));
         int looked = 0;
@@ -50,7 +54,7 @@ final class Probe {
                 look(servers, each, wait.part(share));
                 looked++;
             } catch (StoreFailure e) {
-                if (!e.isUnavailable()) {
+                if (!e.isTransient()) {
                     throw e;
                 }
                 silent = e;
@@ -68,44 +72,52 @@ final class Probe {
     }
 
     private void look(Connections servers, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
-        Link link = servers.open(at, wait);
+        Link link = servers.borrow(at, wait);
         try {
             look(link, wait);
-        } catch (JedisDataException e) {
-            throw Failures.answered(e);
-        } catch (JedisException e) {
-            throw Failures.disconnected(e, false, at.toString());
         } finally {
             servers.giveBack(link);
         }
     }
 
-    private void look(Link link, Deadline wait) throws StoreFailure {
-        List<Object> answers = link.exchange(
-                wait,
-                List.of(
-                        new CommandArguments(Protocol.Command.INFO),
-                        new CommandArguments(Protocol.Command.CONFIG).add("GET").add("save")));
-        String server = String.valueOf(link.server.at);
-        if (!(answers.get(0) instanceof byte[] info)) {
-            if (answers.get(0) instanceof JedisDataException e) {
-                if (!Failures.code(e).equals("NOPERM")) {
-                    throw Failures.answered(e);
-                }
-                LOG.log(
-                        Level.WARNING,
-                        store + ": " + server + ": not checked, because the user may not ask for INFO: whether it is a"
-                                + " master, its version, its maxmemory-policy, and whether it keeps data over a restart");
+    /** Returns null if the server refuses the command, closes the connection at it, or ignores it, as proxies do. */
+    private static @Nullable Object advisory(Link link, Deadline wait, CommandArguments request) throws StoreFailure {
+        try {
+            return link.exchange(wait.part(wait.left() / 2), request);
+        } catch (JedisException e) {
+            if (e instanceof JedisDataException reply && Failures.code(reply).equals("NOAUTH")) {
+                throw Failures.answered(reply);
             }
+            LOG.log(Level.DEBUG, "advisory command", e);
+            return null;
+        }
+    }
+
+    private void look(Link link, Deadline wait) throws StoreFailure {
+        String server = String.valueOf(link.server);
+        if (!(advisory(link, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
+            LOG.log(
+                    Level.WARNING,
+                    store + ": " + server + ": not checked, because INFO is not available: whether it is a"
+                            + " master, its version, its maxmemory-policy, and whether it keeps data over a restart");
             return;
         }
         Map<String, String> facts = facts(new String(info, StandardCharsets.UTF_8));
         requireMaster(server, facts);
         requireAllSlots(server, facts);
         requireVersion(server, facts);
-        requireKeepsKeys(server, facts);
         requireReplicas(server, facts);
-        tellOfPersistence(server, facts, answers.get(1));
+        warnOfEviction(server, facts);
+        if (!"1".equals(facts.get("aof_enabled"))) {
+            tellOfPersistence(
+                    server,
+                    advisory(
+                            link,
+                            wait,
+                            new CommandArguments(Protocol.Command.CONFIG)
+                                    .add("GET")
+                                    .add("save")));
+        }
         if (facts.containsKey("valkey_version")) {
             versions.add("Valkey " + facts.get("valkey_version"));
         } else if (facts.containsKey("redis_version")) {
@@ -164,14 +176,14 @@ final class Probe {
         }
     }
 
-    private static void requireKeepsKeys(String server, Map<String, String> facts) throws StoreFailure {
+    private void warnOfEviction(String server, Map<String, String> facts) {
         String policy = facts.getOrDefault("maxmemory_policy", "noeviction").toLowerCase(Locale.ROOT);
-        if (!policy.equals("noeviction")) {
-            throw new StoreFailure(
-                    server + " has the maxmemory-policy " + policy + ", and throws locks away when its memory is full",
-                    "set maxmemory-policy to noeviction, or keep locks in a server of their own",
-                    false,
-                    null);
+        if (!policy.equals("noeviction") && !warnedOfEviction) {
+            warnedOfEviction = true;
+            LOG.log(
+                    Level.WARNING,
+                    store + ": " + server + " has the maxmemory-policy " + policy + " and can evict held locks when its"
+                            + " memory is full; set it to noeviction, or keep enough memory free");
         }
     }
 
@@ -186,14 +198,11 @@ final class Probe {
         }
     }
 
-    private void tellOfPersistence(String server, Map<String, String> facts, Object save) {
-        if ("1".equals(facts.get("aof_enabled"))) {
-            return;
-        }
+    private void tellOfPersistence(String server, @Nullable Object save) {
         if (!(save instanceof List<?> pair) || pair.size() != 2 || !(pair.get(1) instanceof byte[] when)) {
             LOG.log(
                     Level.INFO,
-                    store + ": " + server + ": not checked, because the user may not ask for CONFIG: whether it keeps"
+                    store + ": " + server + ": not checked, because CONFIG is not available: whether it keeps"
                             + " data over a restart");
         } else if (when.length == 0) {
             LOG.log(

@@ -70,13 +70,15 @@ final class RedisBackend implements LockBackend, ServerVersions {
         Replicas replicas = new Replicas(settings, release);
         acquisition = new Acquisition(settings, connections, hints, contention, release, replicas);
         renewal = new RenewalBatch(settings, connections, replicas);
-        connections.start(hints);
+        connections.start(hints::maintain);
     }
 
     /** Looks whether the store can be used at all; closes this if not. */
     RedisBackend probed(Probe probe) {
         boolean fine = false;
-        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
+        // One call timeout to discover the servers, and one to check them.
+        try (Deadline wait =
+                Deadline.uninterruptible(settings.context().callTimeout().multipliedBy(2))) {
             probe.lookAtAll(connections, settings.context().callTimeout(), wait);
             versions = probe.versions();
             fine = true;

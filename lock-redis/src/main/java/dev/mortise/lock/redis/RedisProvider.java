@@ -72,6 +72,7 @@ public final class RedisProvider implements BackendProvider {
             throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; redis, rediss,"
                     + " redis+sentinel and redis+cluster are");
         }
+        JedisVersion.require(uri.toString());
         boolean sentinel = uri.scheme().equals(SENTINEL);
         boolean cluster = uri.scheme().equals(CLUSTER);
         requireAllUsed(uri);
@@ -83,24 +84,30 @@ public final class RedisProvider implements BackendProvider {
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException("user is given without a password");
         }
-        Dialer dialer = new Dialer(
+        TlsSockets sockets = tls == null ? null : new TlsSockets(tls);
+        Duration timeout = context.callTimeout();
+        String host = hosts.get(0).getHost();
+        ClientConfig config = new ClientConfig(
                 uri.user().orElse(null),
                 uri.password().orElse(null),
                 database(uri, sentinel, cluster),
-                tls,
-                context.callTimeout());
-        // Each of several is given a part of the time: some may hang.
-        Duration brief = context.callTimeout().dividedBy(Math.min(4, hosts.size() + 1));
-        Dialer asks = new Dialer(uri.user().orElse(null), uri.password().orElse(null), 0, tls, brief);
-        Connections.Layout layout;
+                sockets,
+                timeout,
+                host);
+        Servers deployment;
         if (sentinel) {
-            Dialer asksSentinels = new Dialer(
-                    emptyToNull(uri.get(SENTINEL_USER)), emptyToNull(uri.get(SENTINEL_PASSWORD)), 0, tls, brief);
-            layout = Layouts.sentinel(hosts, master(uri), asksSentinels::ask, asks::ask);
+            ClientConfig sentinelConfig = new ClientConfig(
+                    emptyToNull(uri.get(SENTINEL_USER)),
+                    emptyToNull(uri.get(SENTINEL_PASSWORD)),
+                    0,
+                    sockets,
+                    timeout,
+                    host);
+            deployment = new SentinelServers(master(uri), hosts, config, sentinelConfig);
         } else {
-            layout = cluster ? Layouts.cluster(hosts, asks::ask) : Layouts.one(hosts.get(0));
+            deployment = cluster ? ClusterServers.open(hosts, config) : new SingleServer(hosts.get(0), config);
         }
-        Connections servers = new Connections(layout, dialer, context.callTimeout());
+        Connections servers = new Connections(deployment, config, timeout);
         return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)
                 .probed(new Probe(uri.toString(), replicas, cluster));
     }

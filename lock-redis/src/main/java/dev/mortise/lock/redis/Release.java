@@ -11,10 +11,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import redis.clients.jedis.CommandArguments;
-import redis.clients.jedis.Protocol;
-import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
-import redis.clients.jedis.exceptions.JedisNoScriptException;
 
 /** Ends claims with {@code release.lua}, which also passes the lock to the next waiter. Thread-safe. */
 final class Release {
@@ -76,27 +73,9 @@ final class Release {
         }
     }
 
-    /**
-     * Redis flushes first to the client that most recently got its first pending reply. If others wait, a {@code TIME}
-     * before the release makes the next holder hear of it before this client does.
-     *
-     * @return the script's reply: a number, or an error text
-     */
+    /** Returns the script's reply: a number, or an error text. */
     Object send(Link link, Deadline wait, StoredLayout keys, String owner) {
-        List<String> names = releaseKeys(keys, owner);
-        List<String> words = releaseWords(keys, owner);
-        Object told = null;
-        if (contention.othersWait(keys)) {
-            CommandArguments something = new CommandArguments(Protocol.Command.TIME);
-            told = link.exchange(wait, List.of(something, Script.RELEASE.run(names, words)))
-                    .get(1);
-        }
-        if (told == null || told instanceof JedisNoScriptException) {
-            told = link.run(wait, Script.RELEASE, names, words);
-        }
-        if (told instanceof JedisDataException e) {
-            throw e;
-        }
+        Object told = link.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseWords(keys, owner));
         return told instanceof byte[] ? told : (Long) told;
     }
 

@@ -28,9 +28,9 @@ import redis.clients.jedis.exceptions.JedisException;
  * <p>Who was given a lock and does not hear of it finds out when he asks. So a loss of messages must be noticed or harmless:
  * whoever waits has an acknowledged subscription from before he last asked; when the connection breaks, all are woken, and once
  * more when it is subscribed again; one that is silent for long is asked for a sign of life; and a waiter comes back by himself
- * when the holder's lease would end.
+ * when the holder's lease would end, or after a few seconds.
  */
-final class Subscriber implements Connections.Chores {
+final class Subscriber {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
     /** How long a subscription is kept for the next waiter of the name. */
@@ -43,6 +43,12 @@ final class Subscriber implements Connections.Chores {
     private static final long GIVE_WAY = TimeUnit.MILLISECONDS.toNanos(2);
 
     private static final long EACH = TimeUnit.MICROSECONDS.toNanos(100);
+
+    /**
+     * How long a waiter relies on notifications before it sends another request. A deleted key publishes nothing, and a
+     * dropped connection delivers nothing. With the {@code PING} before it, this stays below one request a second.
+     */
+    private static final long POLL = TimeUnit.MILLISECONDS.toNanos(2500);
 
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(20);
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
@@ -257,9 +263,11 @@ final class Subscriber implements Connections.Chores {
      * @return the token of what he was given since his last question; or 0
      */
     long await(Place place, Deadline wait, long nanos) throws InterruptedException {
-        long end = System.nanoTime() + Math.min(nanos, Math.max(0, wait.left()));
         mutex.lock();
         try {
+            long poll = places.size() > 1 ? 2 * POLL : POLL;
+            poll += ThreadLocalRandom.current().nextLong(poll / 5);
+            long end = System.nanoTime() + Math.min(Math.min(nanos, poll), wait.left());
             while (place.token == 0 && !closed) {
                 long now = System.nanoTime();
                 long until = place.called && place.askFrom - end < 0 ? place.askFrom : end;
@@ -322,7 +330,6 @@ final class Subscriber implements Connections.Chores {
         private void asks() {
             if (unanswered++ == 0) {
                 link.arm(System.nanoTime() + callTimeout);
-                link.server.watch();
             }
         }
 
@@ -336,6 +343,8 @@ final class Subscriber implements Connections.Chores {
 
         @Override
         public void onSubscribe(String channel, int count) {
+            // Jedis reconnects if the link was killed before the first SUBSCRIBE.
+            link.requireOpen();
             boolean first = !open;
             open = true;
             mutex.lock();
@@ -477,7 +486,7 @@ final class Subscriber implements Connections.Chores {
         try {
             Link link;
             try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
-                link = servers.openForHints(wait);
+                link = servers.borrowAny(wait);
             }
             made = new Session(link);
             String[] channels;
@@ -566,10 +575,10 @@ final class Subscriber implements Connections.Chores {
                 mutex.unlock();
             }
             if (!come.isEmpty()) {
-                current.subscribe(come.toArray(String[]::new));
+                current.link.write(() -> current.subscribe(come.toArray(String[]::new)));
             }
             if (!go.isEmpty()) {
-                current.unsubscribe(go.toArray(String[]::new));
+                current.link.write(() -> current.unsubscribe(go.toArray(String[]::new)));
             }
         } catch (JedisException e) {
             // Its reader notices as well, and wakes all.
@@ -579,13 +588,23 @@ final class Subscriber implements Connections.Chores {
         }
     }
 
-    /**
-     * What is due now and then, for the watch of the servers; sends nothing itself.
-     *
-     * @return work for another thread, or null
-     */
-    @Override
-    public @Nullable Runnable chore(long now) {
+    /** Starts the periodic work that is due, in the background. Does not block. */
+    void maintain() {
+        Runnable due = chore(System.nanoTime());
+        if (due == null) {
+            return;
+        }
+        try {
+            var unused = servers.background().start(() -> {
+                due.run();
+                return true;
+            });
+        } catch (StoreFailure e) {
+            LOG.log(Level.DEBUG, "maintenance after close", e);
+        }
+    }
+
+    private @Nullable Runnable chore(long now) {
         mutex.lock();
         try {
             Session current = session;
@@ -614,22 +633,11 @@ final class Subscriber implements Connections.Chores {
     private void askForLife(Session current, String channel) {
         sending.lock();
         try {
-            current.subscribe(channel);
+            current.link.write(() -> current.subscribe(channel));
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "subscribe again", e);
         } finally {
             sending.unlock();
-        }
-    }
-
-    /** Whether {@link #chore} may become due. */
-    @Override
-    public boolean hasChores() {
-        mutex.lock();
-        try {
-            return session != null;
-        } finally {
-            mutex.unlock();
         }
     }
 }

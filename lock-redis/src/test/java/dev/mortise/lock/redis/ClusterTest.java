@@ -13,6 +13,8 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -535,6 +537,75 @@ class ClusterTest {
         }
     }
 
+    /** The URI names no replica, and no master is left to ask. */
+    @Test
+    @Slow("availability")
+    void aClientFindsThePromotedReplicasWhenAllMastersAreDown() throws Exception {
+        try (RedisCluster replicated = RedisCluster.forTheKit()) {
+            String firstMaster = replicated.uri().orElseThrow().split(",")[0];
+            // A master announces a replica once that has replicated something.
+            try (LockBackend writer = replicated.connect()) {
+                for (int i = 0; i < 3; i++) {
+                    writer.acquire(claim(replicated.name(i, 0)), Duration.ZERO);
+                }
+            }
+            await().atMost(Duration.ofSeconds(60))
+                    .until(() -> ((List<?>) replicated.masters.get(0).ask("CLUSTER", "SLOTS"))
+                            .stream().allMatch(range -> ((List<?>) range).size() == 4));
+            try (LockBackend client = RedisCluster.connect(firstMaster, Map.of());
+                    AutoCloseable outage = replicated.faults().orElseThrow().begin(Fault.LEADER_KILLED)) {
+                for (int i = 0; i < 3; i++) {
+                    String name = replicated.name(i, 1);
+                    await().atMost(Duration.ofSeconds(30))
+                            .ignoreException(LockStoreException.class)
+                            .until(() -> client.acquire(claim(name), Duration.ZERO)
+                                    .grant()
+                                    .isPresent());
+                }
+            }
+        }
+    }
+
+    /** The application sends nothing itself, so only our calls can make its client read the topology. */
+    @Test
+    @Slow("availability")
+    void aMasterThatJoinsLaterIsFound() throws Exception {
+        try (RedisCluster growing = new RedisCluster();
+                RedisServer joined = RedisCluster.node();
+                RedisClusterClient client = RedisClusterClient.create(
+                        new HostAndPort("127.0.0.1", growing.masters.get(0).port()));
+                LockBackend over = RedisLocks.over(client);
+                LockBackend own = growing.connect()) {
+            String name = growing.name(0, 0);
+            Grant held = over.acquire(claim(name), Duration.ZERO).grant().orElseThrow();
+            RedisServer from = growing.masters.get(0);
+            RedisCluster.meet(from, joined);
+            await().atMost(Duration.ofSeconds(60))
+                    .until(() -> ((String) joined.ask("CLUSTER", "INFO")).contains("cluster_state:ok")
+                            && ((List<?>) joined.ask("CLUSTER", "SLOTS")).size() == 3
+                            && growing.masters.stream()
+                                    .allMatch(each ->
+                                            ((String) each.ask("CLUSTER", "NODES")).contains(RedisCluster.id(joined))));
+            beginMove(name, from, joined);
+            moveKeys(name, from, joined);
+            slot(joined, name, "NODE", joined);
+            growing.masters.forEach(each -> slot(each, name, "NODE", joined));
+            assertThat(own.renew(List.of(held)).live()).hasSize(1);
+            assertThat(over.release(held.claim())).isTrue();
+        }
+    }
+
+    @Test
+    void aSeedThatHangsDoesNotHinderANewClient() throws Exception {
+        try (TcpProxy hole = new TcpProxy(cluster.masters.get(0).port())) {
+            hole.requests(TcpProxy.Mode.DROP);
+            String uri = cluster.uri().orElseThrow().replace("://", "://127.0.0.1:" + hole.port() + ",");
+            try (LockBackend other = RedisCluster.connect(uri, Map.of())) {
+                assertThat(other.acquire(claim("a"), Duration.ZERO).grant()).isPresent();
+            }
+        }
+    }
+
     @Test
     void whatIsNoClusterIsTold() {
         try (RedisServer alone = new RedisServer()) {
@@ -548,6 +619,12 @@ class ClusterTest {
             assertThatThrownBy(() -> RedisCluster.connect("redis+cluster://127.0.0.1:" + without.port(), Map.of()))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("keeps no slots");
+            String uri = "redis+cluster://127.0.0.1:" + without.port();
+            without.ask("CLUSTER", "ADDSLOTSRANGE", "0", "99");
+            assertThatThrownBy(() -> RedisCluster.connect(uri, Map.of())).hasMessageContaining("only 100 slots");
+            without.ask("CONFIG", "SET", "cluster-preferred-endpoint-type", "unknown-endpoint");
+            assertThatThrownBy(() -> RedisCluster.connect(uri, Map.of()))
+                    .hasMessageContaining("cluster-preferred-endpoint-type");
         }
         int port = cluster.masters.get(0).port();
         assertThatThrownBy(() -> RedisStore.connect(port, RedisStore.CALL_TIMEOUT, Map.of()))

@@ -184,10 +184,10 @@ class FaultsTest {
         try (socket) {
             OutputStream out = socket.getOutputStream();
             byte[] request = new byte[1 << 16];
-            while (socket.getInputStream().read(request) >= 0) {
+            for (int n; (n = socket.getInputStream().read(request)) >= 0; ) {
                 if (!trickles.isDone()) {
-                    String asked = new String(request, StandardCharsets.ISO_8859_1);
-                    out.write((asked.contains("INFO") ? "$13\r\nrole:master\r\n\r\n*0\r\n" : "+OK\r\n")
+                    String asked = new String(request, 0, n, StandardCharsets.ISO_8859_1);
+                    out.write((asked.contains("INFO") ? "$13\r\nrole:master\r\n\r\n" : "+OK\r\n")
                             .getBytes(StandardCharsets.ISO_8859_1));
                     continue;
                 }

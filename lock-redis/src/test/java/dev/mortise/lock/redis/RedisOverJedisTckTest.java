@@ -6,7 +6,6 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.OwnClientStore;
 import dev.mortise.lock.tck.testing.StoreTck;
-import java.util.Set;
 import java.util.function.Consumer;
 import redis.clients.jedis.RedisClient;
 
@@ -17,11 +16,6 @@ class RedisOverJedisTckTest extends StoreTck {
     protected Store store() {
         return new OwnClientStore<>(
                 RedisStore.forTheKit(), "Jedis", RedisStore.CALL_TIMEOUT, RedisOverJedisTckTest::connect);
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.5");
     }
 
     private static LockBackend connect(RedisStore store, BackendContext context, Consumer<Runnable> onClose) {

@@ -183,8 +183,8 @@ class RedisProviderTest {
     }
 
     @Test
-    void aServerThatThrowsKeysAwayIsRefused() {
-        try (RedisServer server = new RedisServer("--maxmemory", "100mb")) {
+    void anEvictionPolicyIsOneWarning() {
+        try (RedisServer server = new RedisServer("--maxmemory", "100mb", "--save", "3600 1")) {
             String uri = "redis://127.0.0.1:" + server.port();
             for (String policy : List.of(
                     "allkeys-lru",
@@ -195,13 +195,10 @@ class RedisProviderTest {
                     "volatile-random",
                     "volatile-ttl")) {
                 server.ask("CONFIG", "SET", "maxmemory-policy", policy);
-                assertThatThrownBy(() -> open(uri))
-                        .isInstanceOf(LockStoreException.class)
-                        .hasMessageContaining(policy)
-                        .hasMessageContaining("noeviction");
+                assertThat(loggedByOpening(uri)).singleElement().asString().contains("WARNING", policy, "noeviction");
             }
             server.ask("CONFIG", "SET", "maxmemory-policy", "noeviction");
-            open(uri).close();
+            assertThat(loggedByOpening(uri)).isEmpty();
         }
     }
 
@@ -285,7 +282,7 @@ class RedisProviderTest {
                     byte[] request = new byte[10_000];
                     for (int n = in.read(request); n > 0; n = in.read(request)) {
                         boolean asked = new String(request, 0, n, StandardCharsets.US_ASCII).contains("INFO");
-                        String answer = asked ? "$" + info.length() + "\r\n" + info + "\r\n*0\r\n" : "+OK\r\n";
+                        String answer = asked ? "$" + info.length() + "\r\n" + info + "\r\n" : "+OK\r\n";
                         out.write(answer.getBytes(StandardCharsets.US_ASCII));
                     }
                 } catch (java.io.IOException e) {

@@ -193,10 +193,10 @@ class RightsTest {
                     .until(() -> ((List<?>) server.ask("PUBSUB", "CHANNELS")).isEmpty());
             everything(backend);
         }
-        // Nothing was even tried that he may not do, but to say his name and to try a connection.
+        // Nothing was even tried that he may not do, but to try a connection.
         List<?> refused = (List<?>) server.ask("ACL", "LOG");
         for (Object entry : refused) {
-            assertThat(((List<?>) entry).get(7)).isIn("client|setname", "ping");
+            assertThat(((List<?>) entry).get(7)).isEqualTo("ping");
         }
         assertThat(warnings()).noneMatch(line -> line.contains("may not"));
     }

@@ -117,7 +117,7 @@ class ScriptsTest {
         long after = Long.parseLong(store.server.info("stats").get("total_reads_processed"));
         assertThat(renewal.live()).hasSize(999);
         assertThat(renewal.ended()).containsExactly(grants.get(500));
-        assertThat(store.server.calls()).containsEntry("evalsha", 10L).containsEntry("pexpire", 999L);
+        assertThat(store.server.calls()).containsEntry("evalsha", 1000L).containsEntry("pexpire", 999L);
         assertThat(ttl(keys("many-7").lock())).isGreaterThan(20_000);
         // One write of a hundred kilobytes and some, read in pieces of sixteen, and our own question.
         assertThat(after - packets).isLessThan(30);

@@ -25,12 +25,11 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
-import redis.clients.jedis.exceptions.JedisException;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
 
 /** Locks at the master that Sentinel names, also when it becomes another. */
@@ -203,62 +202,92 @@ class SentinelTest {
         }
     }
 
-    /**
-     * A master becomes a replica, and nobody ends the connections to it: what it refuses is asked of the new one, by the
-     * same call.
-     */
+    private static RedisServer sentinelOf(RedisServer master) {
+        return RedisServer.sentinel(List.of("sentinel monitor mymaster 127.0.0.1 " + master.port() + " 1"));
+    }
+
+    private static RedisBackend connect(RedisServer... sentinels) {
+        return RedisSentinels.connect(
+                Stream.of(sentinels)
+                        .map(each -> "127.0.0.1:" + each.port())
+                        .collect(Collectors.joining(",", "redis+sentinel://", "/mymaster")),
+                Map.of());
+    }
+
+    /** Publishes no {@code +switch-master}, as if the client had missed it. */
+    private static void silentlyName(RedisServer sentinel, RedisServer master) {
+        sentinel.ask("SENTINEL", "REMOVE", "mymaster");
+        sentinel.ask("SENTINEL", "MONITOR", "mymaster", "127.0.0.1", String.valueOf(master.port()), "1");
+    }
+
+    private static long listeners(RedisServer sentinel) {
+        return ((String) sentinel.ask("CLIENT", "LIST", "TYPE", "pubsub"))
+                .lines()
+                .count();
+    }
+
+    private static boolean holds(RedisServer server, String name) {
+        return server.ask("EXISTS", StoredLayout.of(StoredLayout.PREFIX, name).lock())
+                .equals(1L);
+    }
+
+    /** The former master accepts writes for another ten seconds, and must get none. */
+    @Test
+    void aPlannedFailoverGrantsNoLockTwice() throws Exception {
+        try (RedisSentinels all = new RedisSentinels(1, null, null);
+                LockBackend before = all.connect()) {
+            RedisServer sentinel = all.sentinels.get(0);
+            RedisServer next = all.servers.get(1);
+            Grant held = acquire(before, "held");
+            await().until(() -> holds(next, "held"));
+            await().atMost(Duration.ofSeconds(60))
+                    .ignoreExceptionsInstanceOf(AssertionError.class)
+                    .until(() -> sentinel.ask("SENTINEL", "FAILOVER", RedisSentinels.MASTER) != null);
+            await().atMost(Duration.ofSeconds(60)).until(() -> sentinel.log().contains("+switch-master"));
+            try (LockBackend after = all.connect()) {
+                await().atMost(Duration.ofSeconds(5))
+                        .until(() -> holds(
+                                next,
+                                acquire(before, "probe-" + UUID.randomUUID()).name()));
+                for (int i = 0; i < 20; i++) {
+                    acquire(before, "name-" + i);
+                    assertThat(after.acquire(claim("name-" + i), Duration.ZERO).grant())
+                            .isEmpty();
+                }
+            }
+            assertThat(before.renew(List.of(held)).live()).hasSize(1);
+        }
+    }
+
+    /** Without a notification, the call that a demoted master refuses finds the new one. */
     @Test
     void aDemotedMasterIsLeft() throws Exception {
-        try (RedisServer first = new RedisServer();
-                RedisServer second = new RedisServer("--replicaof", "127.0.0.1 " + first.port())) {
-            await().atMost(Duration.ofSeconds(60))
-                    .until(() -> "up".equals(second.info("replication").get("master_link_status")));
-            AtomicReference<RedisServer> named = new AtomicReference<>(first);
-            Dialer dialer = new Dialer(null, null, 0, null, RedisStore.CALL_TIMEOUT);
-            Layouts.Asker sentinel = (server, command, words) ->
-                    List.of("127.0.0.1", String.valueOf(named.get().port()));
-            Connections servers = new Connections(
-                    Layouts.sentinel(List.of(new HostAndPort("sentinel", 1)), "m", sentinel, dialer::ask),
-                    dialer,
-                    RedisStore.CALL_TIMEOUT);
-            try (RedisBackend backend = new RedisBackend(
-                    new Settings(
-                            "test",
-                            StoredLayout.PREFIX,
-                            0,
-                            false,
-                            BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)),
-                    servers)) {
-                List<Grant> held = new ArrayList<>();
-                for (String name : List.of("renewed", "released", "adopted", "waited")) {
-                    held.add(acquire(backend, name));
-                }
-                CompletableFuture<Attempt> wait = RedisStore.waiting(backend, "waited");
-                await().until(() ->
-                        ((Long) second.ask("DBSIZE")) == 8 && !((List<?>) first.ask("PUBSUB", "CHANNELS")).isEmpty());
-                for (int i = 0; i < 2; i++) {
-                    RedisServer old = i == 0 ? first : second;
-                    RedisServer next = i == 0 ? second : first;
-                    next.ask("REPLICAOF", "NO", "ONE");
-                    old.ask("REPLICAOF", "127.0.0.1", String.valueOf(next.port()));
-                    named.set(next);
-                    // Each starts at the old one.
-                    assertThat(backend.renew(held.subList(0, 1)).live()).hasSize(1);
-                    Grant now = acquire(backend, "new-" + i);
-                    assertThat(next.ask(
-                                    "EXISTS",
-                                    StoredLayout.of(StoredLayout.PREFIX, now.name())
-                                            .lock()))
-                            .isEqualTo(1L);
-                    await().atMost(Duration.ofSeconds(30))
-                            .until(() -> "up".equals(old.info("replication").get("master_link_status")));
-                }
-                Grant heir = backend.adopt(held.get(2), claim("adopted")).orElseThrow();
-                assertThat(heir.token()).isGreaterThan(held.get(2).token());
-                assertThat(backend.release(held.get(1).claim())).isTrue();
-                assertThat(backend.release(held.get(3).claim())).isTrue();
-                assertThat(wait.get(30, TimeUnit.SECONDS).grant()).isPresent();
+        try (RedisServer first = new RedisServer("--repl-diskless-sync-delay", "0");
+                RedisServer second = new RedisServer("--replicaof", "127.0.0.1 " + first.port());
+                RedisServer sentinel = sentinelOf(first);
+                LockBackend backend = connect(sentinel)) {
+            List<Grant> held = new ArrayList<>();
+            for (String name : List.of("renewed", "released", "adopted", "waited")) {
+                held.add(acquire(backend, name));
             }
+            CompletableFuture<Attempt> wait = RedisStore.waiting(backend, "waited");
+            await().atMost(Duration.ofSeconds(60)).until(() -> holds(second, "waited") && listeners(sentinel) == 1);
+            for (int i = 0; i < 2; i++) {
+                RedisServer old = i == 0 ? first : second;
+                RedisServer next = i == 0 ? second : first;
+                next.ask("REPLICAOF", "NO", "ONE");
+                silentlyName(sentinel, next);
+                old.ask("REPLICAOF", "127.0.0.1", String.valueOf(next.port()));
+                assertThat(backend.renew(held.subList(0, 1)).live()).hasSize(1);
+                assertThat(holds(next, acquire(backend, "new-" + i).name())).isTrue();
+                RedisFaults.awaitLink(old);
+            }
+            Grant heir = backend.adopt(held.get(2), claim("adopted")).orElseThrow();
+            assertThat(heir.token()).isGreaterThan(held.get(2).token());
+            assertThat(backend.release(held.get(1).claim())).isTrue();
+            assertThat(backend.release(held.get(3).claim())).isTrue();
+            assertThat(wait.get(30, TimeUnit.SECONDS).grant()).isPresent();
+            await().until(() -> listeners(sentinel) == 1);
         }
     }
 
@@ -266,60 +295,52 @@ class SentinelTest {
     @Test
     void aCallWaitsForTheNextMaster() throws Exception {
         try (RedisServer first = new RedisServer();
-                RedisServer second = new RedisServer()) {
-            AtomicReference<RedisServer> named = new AtomicReference<>(first);
-            Dialer dialer = new Dialer(null, null, 0, null, RedisStore.CALL_TIMEOUT);
-            AtomicReference<Integer> asked = new AtomicReference<>(0);
-            Layouts.Asker sentinel = (server, command, words) -> {
-                if (named.get() == first && asked.updateAndGet(n -> n + 1) > 5) {
-                    named.set(second);
-                }
-                return List.of("127.0.0.1", String.valueOf(named.get().port()));
-            };
-            Connections servers = new Connections(
-                    Layouts.sentinel(List.of(new HostAndPort("sentinel", 1)), "m", sentinel, dialer::ask),
-                    dialer,
-                    RedisStore.CALL_TIMEOUT);
-            try (RedisBackend backend = new RedisBackend(
-                    new Settings(
-                            "test",
-                            StoredLayout.PREFIX,
-                            0,
-                            false,
-                            BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT)),
-                    servers)) {
-                first.kill();
-                assertThat(acquire(backend, "a").token()).isPositive();
-                assertThat(named.get()).isSameAs(second);
-            }
+                RedisServer second = new RedisServer();
+                RedisServer sentinel = sentinelOf(first);
+                LockBackend backend = RedisSentinels.connect(
+                        "redis+sentinel://127.0.0.1:" + sentinel.port() + "/mymaster", Map.of(), LEASE)) {
+            await().until(() -> listeners(sentinel) == 1);
+            first.kill();
+            // Uses up the connection to the dead master, and blocks until there is a new one.
+            CompletableFuture<Boolean> found = CompletableFuture.supplyAsync(
+                    () -> {
+                        try {
+                            return backend.holder("a").isEmpty();
+                        } catch (LockStoreException e) {
+                            return backend.holder("a").isEmpty();
+                        }
+                    },
+                    RedisStore::inAThread);
+            await().during(Duration.ofMillis(500)).until(() -> !found.isDone());
+            silentlyName(sentinel, second);
+            assertThat(found.get(20, TimeUnit.SECONDS)).isTrue();
+            assertThat(holds(second, acquire(backend, "a").name())).isTrue();
         }
     }
 
-    /** A sentinel that was not told yet names one that is none any more; the next may know better, and is asked first then. */
     @Test
-    void aServerThatSaysItIsNoMasterIsNotTaken() {
-        HostAndPort late = new HostAndPort("late", 1);
-        HostAndPort told = new HostAndPort("told", 1);
-        List<HostAndPort> asked = new ArrayList<>();
-        Layouts.Asker sentinels = (server, command, words) -> {
-            asked.add(server);
-            return List.of("127.0.0.1", server.equals(late) ? "1" : "2");
-        };
-        Layouts.Asker servers = (server, command, words) -> List.of(server.getPort() == 1 ? "slave" : "master");
-        Connections.Layout layout = Layouts.sentinel(List.of(late, told), "m", sentinels, servers);
-        HostAndPort found = layout.lookUp(0);
-        assertThat(found.getPort()).isEqualTo(2);
-        layout.forget(new HostAndPort("127.0.0.1", 1));
-        assertThat(layout.known(0)).isEqualTo(found);
-        layout.forget(found);
-        assertThat(layout.known(0)).isNull();
-        assertThat(layout.lookUp(0)).isEqualTo(found);
-        assertThat(asked).containsExactly(late, told, told);
-        assertThat(catchThrowableOfType(
-                        JedisException.class,
-                        () -> Layouts.sentinel(List.of(late), "m", sentinels, servers)
-                                .lookUp(0)))
-                .hasMessageContaining("not a master yet");
+    void aServerThatSaysItIsNoMasterIsNotTaken() throws Exception {
+        try (RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + Ports.free());
+                RedisServer sentinel = sentinelOf(replica)) {
+            LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> connect(sentinel));
+            assertThat(e).hasMessageContaining("not a master yet");
+            assertThat(e.isTransient()).isTrue();
+        }
+    }
+
+    /** Also when the close comes before Jedis has subscribed. */
+    @Test
+    void aClosedClientLeavesNoListener() throws Exception {
+        try (RedisServer master = new RedisServer();
+                RedisServer sentinel = sentinelOf(master)) {
+            for (int i = 0; i < 20; i++) {
+                connect(sentinel).close();
+            }
+            await().atMost(Duration.ofSeconds(30))
+                    .until(() -> Thread.getAllStackTraces().keySet().stream()
+                            .noneMatch(thread -> thread.getName().contains(":" + sentinel.port() + "]")));
+            await().until(() -> listeners(sentinel) == 0);
+        }
     }
 
     /** Servers and sentinels with a password each. */
@@ -333,9 +354,8 @@ class SentinelTest {
                 everything(backend);
                 assertThat(backend.toString()).doesNotContain("for-servers", "for-sentinels");
             }
-            // The least rights, at both.
-            List<String> rights = new ArrayList<>(RightsTest.RIGHTS);
-            rights.add("+role");
+            // The least rights, at both. Without the right to subscribe, Jedis polls the sentinel.
+            List<String> rights = RightsTest.RIGHTS;
             RightsTest.user(all.servers.get(0), "least", "at-servers", rights);
             RightsTest.user(
                     all.sentinels.get(0), "asker", "at-sentinels", List.of("+sentinel|get-master-addr-by-name"));
@@ -351,8 +371,11 @@ class SentinelTest {
             try (LockBackend backend = RedisSentinels.connect(uri, least)) {
                 everything(backend);
             }
-            RightsTest.user(all.servers.get(0), "least", "at-servers", RightsTest.RIGHTS);
-            assertThat(refusal(uri, least)).contains("NOPERM", "'role'", "docs/stores/redis.md");
+            RedisServer sentinel = all.sentinels.get(0);
+            sentinel.ask("ACL", "SETUSER", "asker", "+subscribe", "&+switch-master");
+            try (LockBackend backend = RedisSentinels.connect(uri, least)) {
+                await().until(() -> listeners(sentinel) == 1);
+            }
             RightsTest.user(all.sentinels.get(0), "asker", "at-sentinels", List.of("+ping"));
             assertThat(refusal(uri, least)).contains("NOPERM", "sentinel|get-master-addr-by-name");
             assertThat(refusal(uri, Map.of("password", "for-servers")))
@@ -364,35 +387,5 @@ class SentinelTest {
             assertThat(refusal(uri, Map.of("password", "wr0ng", "sentinel-password", "for-sentinels")))
                     .contains("WRONGPASS", "give user and password");
         }
-    }
-
-    /** When all hang, callers do not queue up behind one another, each for its own time. */
-    @Test
-    void callersShareALookThatFails() throws Exception {
-        AtomicReference<Integer> asked = new AtomicReference<>(0);
-        Layouts.Asker sentinel = (server, command, words) -> {
-            asked.updateAndGet(n -> n + 1);
-            try {
-                TimeUnit.MILLISECONDS.sleep(300);
-            } catch (InterruptedException e) {
-                throw new AssertionError(e);
-            }
-            throw new redis.clients.jedis.exceptions.JedisConnectionException("hangs");
-        };
-        Connections.Layout layout = Layouts.sentinel(
-                List.of(new HostAndPort("sentinel", 1)), "m", sentinel, (server, command, words) -> List.of());
-        List<Thread> threads = new ArrayList<>();
-        for (int i = 0; i < 50; i++) {
-            Thread thread =
-                    new Thread(() -> assertThat(catchThrowableOfType(JedisException.class, () -> layout.lookUp(0)))
-                            .isNotNull());
-            thread.start();
-            threads.add(thread);
-        }
-        for (Thread thread : threads) {
-            thread.join();
-        }
-        // One under way, and one for those who came meanwhile; more only if threads were slow to come.
-        assertThat(asked.get()).isLessThan(25);
     }
 }

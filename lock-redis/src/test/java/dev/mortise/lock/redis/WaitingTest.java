@@ -32,7 +32,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Waiting for a release: one connection, no polling, and no wake-up that is lost for ever. */
+/** Waiting for a release: one connection, little polling, and no wake-up that is lost for ever. */
 class WaitingTest {
     private static final Duration LONG = Duration.ofSeconds(60);
 
@@ -138,13 +138,14 @@ class WaitingTest {
     }
 
     @Test
-    void waitersCostTheServerNothing() throws Exception {
+    void waitersShareASubscriptionAndPollSeldom() throws Exception {
         store.server.ask("CONFIG", "RESETSTAT");
         List<Grant> held = new ArrayList<>();
         List<Future<Attempt>> waits = new ArrayList<>();
         for (int i = 0; i < 200; i++) {
             held.add(hold("n-" + i));
         }
+        long start = System.nanoTime();
         for (int i = 0; i < 200; i++) {
             waits.add(wait("n-" + i, LONG));
         }
@@ -152,10 +153,8 @@ class WaitingTest {
         // Each has asked again since.
         await().atMost(Duration.ofSeconds(20)).until(() -> tries() >= 200 + 200 + 200);
         assertThat(subscribers()).isEqualTo(1);
-        assertThat(tries()).isEqualTo(600);
-        store.server.ask("CONFIG", "RESETSTAT");
-        TimeUnit.MILLISECONDS.sleep(1500);
-        assertThat(ScriptsTest.commands(store.server)).isEmpty();
+        await().during(Duration.ofMillis(1500))
+                .until(() -> tries() <= 600 + 200 * ((System.nanoTime() - start) / 2_500_000_000L));
         for (Grant each : held) {
             holder.release(each.claim());
         }
@@ -265,19 +264,53 @@ class WaitingTest {
         }
     }
 
-    /** The message is dropped: the end of the holder's lease is when the waiter comes back by himself. */
+    /** The key is deleted, or the message of its release is lost. */
     @Test
-    void aDroppedMessageCostsAtMostTheLease() throws Exception {
-        Grant held = hold("a", Duration.ofSeconds(2));
-        Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> channels().size() == 1);
-        await().until(() -> tries() >= 3);
-        // Deleted, and not told to anybody.
-        store.evict("a");
-        long start = System.nanoTime();
-        granted(wait);
-        assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(10));
-        assertThat(held).isNotNull();
+    void aMissingNotificationCostsSecondsNotALease() throws Exception {
+        hold("deleted", Duration.ofMinutes(5));
+        Grant released = hold("released", Duration.ofMinutes(5));
+        List<Future<Attempt>> waits = List.of(wait("deleted", LONG), wait("released", LONG));
+        await().until(() -> line("deleted").size() == 1 && line("released").size() == 1);
+        store.evict("deleted");
+        store.server.ask("ACL", "SETUSER", "default", "-publish");
+        assertThat(holder.release(released.claim())).isTrue();
+        for (Future<Attempt> each : waits) {
+            granted(each);
+        }
+    }
+
+    /** Most of them find the queue full. */
+    @Test
+    @Slow("request counts of 200 clients")
+    void aCrowdSendsAtMostOneRequestPerClientAndSecond() throws Exception {
+        Grant held = hold("a", Duration.ofMinutes(5));
+        List<RedisBackend> clients = new ArrayList<>();
+        List<Future<Boolean>> waits = new ArrayList<>();
+        try {
+            for (int i = 0; i < 200; i++) {
+                RedisBackend client = RedisStore.connect(store.server.port(), Duration.ofSeconds(20), Map.of());
+                clients.add(client);
+                waits.add(threads.submit(() -> {
+                    Claim claim = ScriptsTest.claim("a");
+                    return client.acquire(claim, Duration.ofMinutes(5)).grant().isPresent() && client.release(claim);
+                }));
+            }
+            await().atMost(LONG).until(() -> subscribers() == 200);
+            store.server.ask("CONFIG", "RESETSTAT");
+            long start = System.nanoTime();
+            await().atMost(LONG).pollInterval(Duration.ofMillis(500)).until(() -> tries() >= 800);
+            Map<String, Long> calls = store.server.calls();
+            double seconds = (System.nanoTime() - start) / 1e9;
+            long requests = calls.get("evalsha") + calls.getOrDefault("ping", 0L) + calls.getOrDefault("subscribe", 0L);
+            System.out.printf("200 waiting clients sent %.0f requests a second%n", requests / seconds);
+            assertThat(requests / seconds).isLessThanOrEqualTo(200);
+            assertThat(holder.release(held.claim())).isTrue();
+            for (Future<Boolean> each : waits) {
+                assertThat(each.get(2, TimeUnit.MINUTES)).isTrue();
+            }
+        } finally {
+            clients.forEach(RedisBackend::close);
+        }
     }
 
     /** A holder that renews is asked for once a lease, no more. */
@@ -446,23 +479,6 @@ class WaitingTest {
                 .isEqualTo(Map.of("evalsha", 1L, "get", 1L, "del", 1L));
     }
 
-    /** Redis answers last whom it had something to say first: who releases where others wait, by another command before. */
-    @Test
-    void whoIsGivenTheLockHearsOfItFirst() throws Exception {
-        List<Long> times = new ArrayList<>();
-        for (int i = 0; i < 10; i++) {
-            Grant held = hold("a");
-            Future<Attempt> wait = wait("a", LONG);
-            await().pollInterval(Duration.ofMillis(1)).until(() -> line("a").size() == 1);
-            String now = now();
-            change("a", value -> value.replaceAll("\\d+$", now));
-            times.add(commandsOf(() -> holder.release(held.claim())).get("time"));
-            assertThat(waiter.release(granted(wait).claim())).isTrue();
-        }
-        // That others wait is known from the first release on, for some seconds.
-        assertThat(times).startsWith(1L).contains(2L);
-    }
-
     /** Those who wait stand behind the owner in the lock's value, and get it in this order. */
     @Test
     void whoWaitsStandsInLine() throws Exception {
@@ -564,7 +580,7 @@ class WaitingTest {
         hold("a");
         change("a", value -> value + "\nsomebody 00000000:1:30000:0".repeat(150));
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> tries() > 5);
+        await().until(() -> channels().size() == 1 && tries() >= 5);
         assertThat(line("a")).hasSize(150);
         store.evict("a");
         granted(wait);

@@ -1,0 +1,145 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Threads;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
+import redis.clients.jedis.Connection;
+import redis.clients.jedis.HostAndPort;
+import redis.clients.jedis.Protocol;
+import redis.clients.jedis.exceptions.JedisDataException;
+import redis.clients.jedis.providers.SentineledConnectionProvider;
+
+/**
+ * The master behind {@code redis+sentinel://}. Jedis follows {@code +switch-master}. It cannot be told to ask again
+ * after a missed message, so a provider that points to the wrong server is replaced.
+ */
+final class SentinelServers implements Servers {
+    private final String name;
+    private final Seeds sentinels;
+    private final ClientConfig masterConfig;
+    private final ClientConfig sentinelConfig;
+    private volatile @Nullable Provider provider;
+    private volatile boolean closed;
+
+    SentinelServers(String name, List<HostAndPort> sentinels, ClientConfig masterConfig, ClientConfig sentinelConfig) {
+        this.name = name;
+        this.sentinels = new Seeds(
+                sentinels, "no sentinel leads to a master " + name, "check that the sentinels run and can be reached");
+        this.masterConfig = masterConfig;
+        this.sentinelConfig = sentinelConfig.forSeeds(sentinels.size());
+    }
+
+    @Override
+    public @Nullable HostAndPort master(int slot) {
+        Provider current = provider;
+        return current == null ? null : current.getCurrentMaster();
+    }
+
+    @Override
+    public Connection borrow(HostAndPort server) {
+        return Objects.requireNonNull(provider).getConnection();
+    }
+
+    @Override
+    public void closeIdle(HostAndPort server) {
+        ApplicationPool.closeIdle(Objects.requireNonNull(provider));
+    }
+
+    @Override
+    public void refresh(@Nullable HostAndPort suspect) {
+        HostAndPort named = sentinels.first(List.of(), null, sentinel -> requireMaster(masterNamedBy(sentinel)));
+        if (named.equals(master(0))) {
+            return;
+        }
+        Provider old = provider;
+        provider = new Provider(name, masterConfig, sentinels.inOrder(), sentinelConfig);
+        if (old != null) {
+            old.close();
+        }
+        if (closed) {
+            close();
+        }
+    }
+
+    private HostAndPort masterNamedBy(HostAndPort sentinel) {
+        Object reply;
+        try {
+            reply = sentinelConfig.ask(sentinel, Protocol.Command.SENTINEL, "get-master-addr-by-name", name);
+        } catch (JedisDataException e) {
+            String advice = switch (Failures.code(e)) {
+                case "NOAUTH", "WRONGPASS" -> "give the options sentinel-user and sentinel-password";
+                case "NOPERM" -> "let the user at the sentinels run sentinel|get-master-addr-by-name";
+                default -> Failures.isUnknownCommand(e) ? "it is no sentinel: use redis://" : null;
+            };
+            throw advice == null
+                    ? e
+                    : new ConnectFailure(new StoreFailure(String.valueOf(e.getMessage()), advice, false, e));
+        }
+        if (reply instanceof List<?> address && address.size() == 2) {
+            return new HostAndPort(Replies.text(address.get(0)), Integer.parseInt(Replies.text(address.get(1))));
+        }
+        throw new ConnectFailure(
+                sentinel + " knows no master of this name",
+                "give the name that stands in sentinel.conf (SENTINEL MASTERS lists all)",
+                null);
+    }
+
+    /** A sentinel that lags behind a failover names the former master. */
+    private HostAndPort requireMaster(HostAndPort named) {
+        try {
+            Object reply = masterConfig.forSeeds(sentinels.inOrder().size()).ask(named, Protocol.Command.ROLE);
+            if (reply instanceof List<?> role && Replies.text(role.get(0)).equals("master")) {
+                return named;
+            }
+        } catch (JedisDataException e) {
+            if (Failures.code(e).equals("NOPERM") || Failures.isUnknownCommand(e)) {
+                return named;
+            }
+            StoreFailure failure = Failures.answered(e);
+            throw new ConnectFailure(new StoreFailure(
+                    failure.kind(), "the sentinels name " + named + ": " + e.getMessage(), failure.advice(), false, e));
+        } catch (ConnectFailure e) {
+            throw new ConnectFailure(
+                    "the sentinels name " + named + ": " + e.getMessage(),
+                    "wait until the failover is over, or let the sentinels announce an address that can be reached"
+                            + " from here",
+                    e);
+        }
+        throw new ConnectFailure(
+                "the sentinels name " + named + ", which is not a master yet", "wait until the failover is over", null);
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        Provider current = provider;
+        if (current != null) {
+            current.close();
+        }
+    }
+
+    /** A Jedis listener misses a close that comes before it has subscribed, and would then run forever. */
+    private static final class Provider extends SentineledConnectionProvider {
+        Provider(String name, ClientConfig masterConfig, Set<HostAndPort> sentinels, ClientConfig sentinelConfig) {
+            super(name, masterConfig, ClientConfig.pool(), sentinels, sentinelConfig);
+        }
+
+        @Override
+        public void close() {
+            super.close();
+            Threads.start("mortise-redis-close", () -> {
+                for (Thread listener : sentinelListeners) {
+                    while (listener.isAlive()) {
+                        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(50));
+                        super.close();
+                    }
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,72 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.TlsFailures;
+import dev.mortise.lock.internal.TlsOptions;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.Socket;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.SSLSocket;
+import javax.net.ssl.SSLSocketFactory;
+
+/**
+ * Layers TLS over the sockets of Jedis. It verifies the host name, which Jedis 6 does not, and completes the handshake
+ * at once, so that its failure can be told from that of a request.
+ */
+final class TlsSockets extends SSLSocketFactory {
+    private final SSLSocketFactory factory;
+    private final TlsFailures failures;
+
+    TlsSockets(TlsOptions options) {
+        factory = options.socketFactory();
+        failures = new TlsFailures(options.identity().isPresent(), "redis:// or tls=false");
+    }
+
+    TlsFailures failures() {
+        return failures;
+    }
+
+    @Override
+    public Socket createSocket(Socket plain, String host, int port, boolean autoClose) throws IOException {
+        SSLSocket socket = (SSLSocket) factory.createSocket(plain, host, port, autoClose);
+        SSLParameters parameters = socket.getSSLParameters();
+        parameters.setEndpointIdentificationAlgorithm("HTTPS");
+        socket.setSSLParameters(parameters);
+        try {
+            socket.startHandshake();
+        } catch (IOException e) {
+            throw new ConnectFailure(failures.handshake(host + ":" + port, e));
+        }
+        return socket;
+    }
+
+    @Override
+    public Socket createSocket(String host, int port) throws IOException {
+        return createSocket(new Socket(host, port), host, port, true);
+    }
+
+    @Override
+    public Socket createSocket(String host, int port, InetAddress localHost, int localPort) throws IOException {
+        return createSocket(new Socket(host, port, localHost, localPort), host, port, true);
+    }
+
+    @Override
+    public Socket createSocket(InetAddress host, int port) throws IOException {
+        return createSocket(host.getHostName(), port);
+    }
+
+    @Override
+    public Socket createSocket(InetAddress host, int port, InetAddress localHost, int localPort) throws IOException {
+        return createSocket(host.getHostName(), port, localHost, localPort);
+    }
+
+    @Override
+    public String[] getDefaultCipherSuites() {
+        return factory.getDefaultCipherSuites();
+    }
+
+    @Override
+    public String[] getSupportedCipherSuites() {
+        return factory.getSupportedCipherSuites();
+    }
+}
