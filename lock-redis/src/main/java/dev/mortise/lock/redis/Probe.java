@@ -98,8 +98,9 @@ final class Probe {
         if (!(advisory(link, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
             LOG.log(
                     Level.WARNING,
-                    store + ": " + server + ": not checked, because INFO is not available: whether it is a"
-                            + " master, its version, its maxmemory-policy, and whether it keeps data over a restart");
+                    store + ": " + server + ": not checked, because the user may not ask for INFO or the server"
+                            + " lacks it: whether it is a master,"
+                            + " its version, its maxmemory-policy, and whether it keeps data over a restart");
             return;
         }
         Map<String, String> facts = facts(new String(info, StandardCharsets.UTF_8));
@@ -202,8 +203,8 @@ final class Probe {
         if (!(save instanceof List<?> pair) || pair.size() != 2 || !(pair.get(1) instanceof byte[] when)) {
             LOG.log(
                     Level.INFO,
-                    store + ": " + server + ": not checked, because CONFIG is not available: whether it keeps"
-                            + " data over a restart");
+                    store + ": " + server + ": not checked, because the user may not ask for CONFIG or the server"
+                            + " lacks it: whether it keeps data over a restart");
         } else if (when.length == 0) {
             LOG.log(
                     Level.WARNING,
