@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -163,16 +164,17 @@ class SentinelTest {
             assertThat(((List<?>) next.ask("ROLE")).get(0)).isEqualTo("master");
             // Whoever waited was woken: he has it now, or was told that there was no answer, or waits at the new
             // master.
-            boolean ended = wait.isDone();
-            if (!ended) {
-                assertThat((List<?>) next.ask("PUBSUB", "CHANNELS"))
-                        .asInstanceOf(org.assertj.core.api.InstanceOfAssertFactories.LIST)
-                        .contains(StoredLayout.of(StoredLayout.PREFIX, "held").channel());
-            }
+            String channel = StoredLayout.of(StoredLayout.PREFIX, "held").channel();
+            await().atMost(Duration.ofSeconds(30))
+                    .until(() -> wait.isDone() || ((List<?>) next.ask("PUBSUB", "CHANNELS")).contains(channel));
             backend.release(held.claim());
-            Grant after = ended
-                    ? granted(backend, "held")
-                    : wait.get(30, TimeUnit.SECONDS).grant().orElseThrow();
+            Grant after;
+            try {
+                after = wait.get(30, TimeUnit.SECONDS).grant().orElseThrow();
+            } catch (ExecutionException e) {
+                assertThat(e).hasCauseInstanceOf(LockStoreException.class);
+                after = granted(backend, "held");
+            }
             assertThat(after.token()).isGreaterThan(held.token());
             // Not known to the new master, and its next token is larger all the same.
             Grant again = granted(backend, "unknown");
