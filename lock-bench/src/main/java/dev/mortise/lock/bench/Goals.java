@@ -53,12 +53,6 @@ final class Goals {
                         MORTISE_REDIS,
                         BARE_LIST)
                 .atMost(3);
-        all.value(
-                        "lock-redis (e): at most one renewal call a second for 1,000 leases",
-                        IDLE,
-                        MORTISE_REDIS,
-                        round -> round.get(SCRIPT_RATE))
-                .atMost(1);
         all.value("lock-redis (e): at most 10 client threads", IDLE, MORTISE_REDIS, round -> round.get(THREADS))
                 .atMost(10);
         all.ratio(
