@@ -1,7 +1,6 @@
 package dev.mortise.lock.redis;
 
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -26,7 +25,7 @@ final class ApplicationCluster implements Servers {
     private final String prefix;
     private final Duration callTimeout;
     private final Seeds seeds = Seeds.ofCluster(List.of());
-    private volatile List<@Nullable HostAndPort> masters = List.of();
+    private volatile @Nullable SlotMap slots;
 
     ApplicationCluster(
             UnifiedJedis client, Supplier<Map<String, ConnectionPool>> pools, String prefix, Duration callTimeout) {
@@ -38,8 +37,8 @@ final class ApplicationCluster implements Servers {
 
     @Override
     public @Nullable HostAndPort master(int slot) {
-        List<@Nullable HostAndPort> known = masters;
-        return known.isEmpty() ? null : known.get(slot);
+        SlotMap known = slots;
+        return known == null ? null : known.master(slot);
     }
 
     @Override
@@ -63,26 +62,18 @@ final class ApplicationCluster implements Servers {
     public void refresh(@Nullable HostAndPort suspect) {
         List<HostAndPort> members =
                 pools.get().keySet().stream().map(HostAndPort::from).toList();
-        List<?> ranges = seeds.first(members, suspect, member -> {
+        SlotMap map = seeds.first(members, suspect, member -> {
             try (Connection connection = borrow(member)) {
                 connection.sendCommand(Protocol.Command.CLUSTER, "SLOTS");
-                return (List<?>) connection.getOne();
+                return new SlotMap(member, (List<?>) connection.getOne());
             }
         });
-        @Nullable HostAndPort[] bySlot = new HostAndPort[StoredLayout.SLOTS];
-        Set<HostAndPort> unknown = new HashSet<>();
-        for (Object each : ranges) {
-            List<?> range = (List<?>) each;
-            List<?> address = (List<?>) range.get(2);
-            HostAndPort master = new HostAndPort(Replies.text(address.get(0)), ((Long) address.get(1)).intValue());
-            Arrays.fill(bySlot, ((Long) range.get(0)).intValue(), ((Long) range.get(1)).intValue() + 1, master);
-            unknown.add(master);
-        }
-        masters = Arrays.<@Nullable HostAndPort>asList(bySlot);
+        slots = map;
+        Set<HostAndPort> unknown = new HashSet<>(map.masters());
         members.forEach(unknown::remove);
         for (int i = 0; !unknown.isEmpty(); i++) {
             StoredLayout keys = StoredLayout.of(prefix, String.valueOf(i));
-            if (unknown.remove(bySlot[keys.slot()])) {
+            if (unknown.remove(map.master(keys.slot()))) {
                 provokeRedirect(keys);
             }
         }

@@ -47,6 +47,13 @@ final class Connections implements AutoCloseable {
         static Redirect of(JedisRedirectionException reply) {
             return new Redirect(reply.getTargetNode(), reply instanceof JedisAskDataException);
         }
+
+        /** Nodes that announce no address redirect to a port at the same host. */
+        HostAndPort target(@Nullable HostAndPort master) {
+            return master != null && server.getHost().isEmpty()
+                    ? new HostAndPort(master.getHost(), server.getPort())
+                    : server;
+        }
     }
 
     private record LaneOf(HostAndPort server, Lane lane) {}
@@ -133,7 +140,7 @@ final class Connections implements AutoCloseable {
         for (int retries = 0; ; retries++) {
             Redirect redirect = next;
             next = null;
-            HostAndPort server = redirect == null ? servers.master(slot) : redirect.server();
+            HostAndPort server = redirect == null ? servers.master(slot) : redirect.target(servers.master(slot));
             if (server == null) {
                 var unused = refresh(null);
                 throw StoreFailure.temporary(

@@ -84,7 +84,7 @@ public final class RedisLocks {
         check(prefix);
         return open(
                 connections instanceof ClusterConnectionProvider cluster
-                        ? ClusterServers.over(cluster)
+                        ? new ClusterServers(cluster)
                         : new ApplicationPool(connections),
                 prefix,
                 context);

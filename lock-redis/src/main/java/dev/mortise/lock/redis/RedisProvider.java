@@ -105,7 +105,7 @@ public final class RedisProvider implements BackendProvider {
                     host);
             deployment = new SentinelServers(master(uri), hosts, config, sentinelConfig);
         } else {
-            deployment = cluster ? ClusterServers.open(hosts, config) : new SingleServer(hosts.get(0), config);
+            deployment = cluster ? new OwnCluster(hosts, config) : new SingleServer(hosts.get(0), config);
         }
         Connections servers = new Connections(deployment, config, timeout);
         return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)

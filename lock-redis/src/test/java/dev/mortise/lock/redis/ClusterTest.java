@@ -619,17 +619,58 @@ class ClusterTest {
             assertThatThrownBy(() -> RedisCluster.connect("redis+cluster://127.0.0.1:" + without.port(), Map.of()))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("keeps no slots");
-            String uri = "redis+cluster://127.0.0.1:" + without.port();
-            without.ask("CLUSTER", "ADDSLOTSRANGE", "0", "99");
-            assertThatThrownBy(() -> RedisCluster.connect(uri, Map.of())).hasMessageContaining("only 100 slots");
-            without.ask("CONFIG", "SET", "cluster-preferred-endpoint-type", "unknown-endpoint");
-            assertThatThrownBy(() -> RedisCluster.connect(uri, Map.of()))
-                    .hasMessageContaining("cluster-preferred-endpoint-type");
         }
         int port = cluster.masters.get(0).port();
         assertThatThrownBy(() -> RedisStore.connect(port, RedisStore.CALL_TIMEOUT, Map.of()))
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("redis+cluster://");
+    }
+
+    @Test
+    void aClusterWithUnassignedSlotsServesTheOthers() throws Exception {
+        try (RedisServer node = RedisCluster.node()) {
+            node.ask("CONFIG", "SET", "cluster-require-full-coverage", "no");
+            node.ask(
+                    "CLUSTER",
+                    "ADDSLOTS",
+                    "" + StoredLayout.of(StoredLayout.PREFIX, "a").slot());
+            await().until(() -> node.ask("CLUSTER", "INFO").toString().contains("cluster_state:ok"));
+            try (LockBackend partial = RedisCluster.connect("redis+cluster://127.0.0.1:" + node.port(), Map.of())) {
+                Grant grant = partial.acquire(claim("a"), Duration.ZERO).grant().orElseThrow();
+                assertThat(partial.renew(List.of(grant)).live()).hasSize(1);
+                assertThat(partial.release(grant.claim())).isTrue();
+                assertThatThrownBy(() -> partial.acquire(claim("b"), Duration.ZERO))
+                        .hasMessageContaining("no server of the cluster keeps slot");
+            }
+        }
+    }
+
+    @Test
+    void nodesThatAnnounceNoAddressAreReachedAtTheSeedsHost() throws Exception {
+        String name = cluster.name(0, 7);
+        RedisServer from = cluster.masters.get(0);
+        RedisServer to = cluster.masters.get(1);
+        announce("unknown-endpoint");
+        try (LockBackend other = cluster.connect()) {
+            Grant held = other.acquire(claim(name), Duration.ZERO).grant().orElseThrow();
+            beginMove(name, from, to);
+            try {
+                moveKeys(name, from, to);
+                assertThat(other.renew(List.of(held)).live()).as("after ASK").hasSize(1);
+            } finally {
+                announce("ip");
+                endMove(name, from, to);
+            }
+            announce("unknown-endpoint");
+            assertThat(other.release(held.claim())).as("after MOVED").isTrue();
+        } finally {
+            announce("ip");
+            moveBack(name, to, from);
+        }
+    }
+
+    private static void announce(String type) {
+        cluster.masters.forEach(each -> each.ask("CONFIG", "SET", "cluster-preferred-endpoint-type", type));
     }
 
     /** Some of the servers named are gone: the others tell of all. */
