@@ -9,7 +9,6 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -24,6 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class UnusableServerTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
 
+    private final long begun = System.nanoTime();
     private final Deployment three = new Deployment(3);
     private final Holds holds = new Holds();
 
@@ -126,14 +126,9 @@ class UnusableServerTest {
         assertThat(overDroppedConnections(() -> holds.release(client, hold))).isTrue();
     }
 
-    /** The network works again before the client's timeout, so only what it has sent by then is lost. */
     private <T> T overDroppedConnections(Callable<T> call) throws Exception {
-        three.proxies.forEach(proxy -> proxy.requests(TcpProxy.Mode.DROP));
-        CompletableFuture<Void> healed = CompletableFuture.runAsync(
-                () -> three.proxies.forEach(TcpProxy::heal),
-                CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS));
-        T result = call.call();
-        healed.join();
-        return result;
+        // The client closes them itself.
+        three.proxies.forEach(proxy -> proxy.dropSilently(begun));
+        return call.call();
     }
 }

@@ -150,7 +150,7 @@ public final class TcpProxy implements AutoCloseable {
      * Makes the connections opened since this {@link System#nanoTime()} lose everything, without telling either end.
      * New connections work. Closing the result resets the dropped ones.
      */
-    AutoCloseable dropSilently(long since) {
+    public AutoCloseable dropSilently(long since) {
         List<Link> victims =
                 links.stream().filter(link -> link.opened - since >= 0).toList();
         victims.forEach(link -> link.dropped = true);
