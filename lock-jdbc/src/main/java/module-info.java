@@ -2,6 +2,7 @@
 module dev.mortise.lock.jdbc {
     requires transitive dev.mortise.lock;
     requires transitive java.sql;
+    requires com.zaxxer.hikari;
     requires static org.jspecify;
 
     exports dev.mortise.lock.jdbc;
@@ -12,5 +13,6 @@ module dev.mortise.lock.jdbc {
             dev.mortise.lock.jdbc.H2Provider,
             dev.mortise.lock.jdbc.JdbcProvider,
             dev.mortise.lock.jdbc.MariaDbProvider,
+            dev.mortise.lock.jdbc.MySqlProvider,
             dev.mortise.lock.jdbc.PostgresProvider;
 }

@@ -26,7 +26,8 @@ public final class StoreAddress {
     private static final Pattern OPTION_IN_PATH = Pattern.compile("[;&] *[\\w.-]+ *=[^@]*$");
 
     /** Other drivers have URLs of their own syntax, which stay untouched. */
-    private static final Set<String> OWN_JDBC = Set.of("jdbc:sqlite", "jdbc:h2", "jdbc:postgresql", "jdbc:mariadb");
+    private static final Set<String> OWN_JDBC =
+            Set.of("jdbc:sqlite", "jdbc:h2", "jdbc:postgresql", "jdbc:mariadb", "jdbc:mysql");
 
     private static final Map<String, String> ALIASES = Map.of(
             "zk",
@@ -46,7 +47,9 @@ public final class StoreAddress {
             "jdbc:postgres",
             "jdbc:postgresql",
             "mariadb",
-            "jdbc:mariadb");
+            "jdbc:mariadb",
+            "mysql",
+            "jdbc:mysql");
 
     private final Providers providers;
     private final String text;

@@ -187,7 +187,7 @@ class BadInputTest {
     void stores() throws Exception {
         assertRefused(
                 64,
-                "no store for the scheme nosuch; found: etcd, etcds, jdbc:h2, jdbc:mariadb, jdbc:postgresql, jdbc:sqlite",
+                "no store for the scheme nosuch; found: etcd, etcds, jdbc:h2, jdbc:mariadb, jdbc:mysql, jdbc:postgresql, jdbc:sqlite",
                 run("x", "--store", "nosuch://host"));
         assertRefused(64, "strategy", run("x", "--store", "jdbc:postgresql://no.such.host/db", "-o", "strategy=queue"));
         assertRefused(64, "unknown option colour", run("x", "-o", "colour=" + SECRET));

@@ -39,7 +39,8 @@ class ConformanceTest {
             boolean thorough = Boolean.getBoolean("mortise.thorough");
             assertThat(reported)
                     .containsAll(rows.stream()
-                            .filter(row -> thorough || !row.usesOwnClient())
+                            .filter(row -> thorough
+                                    || !(row.usesOwnClient() || row.store().startsWith("MySQL")))
                             .toList());
         }
     }

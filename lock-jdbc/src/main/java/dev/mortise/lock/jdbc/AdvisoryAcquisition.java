@@ -9,7 +9,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
@@ -26,14 +25,14 @@ final class AdvisoryAcquisition {
     /** The first retry delay suggested to the engine. */
     private static final Duration PAUSE = Duration.ofMillis(5);
 
-    /** A longer wait restarts at the back of the queue: it holds a snapshot, and its connection may be dead. */
-    private static final long LONGEST_WAIT = TimeUnit.MINUTES.toNanos(1);
+    /**
+     * A wait is cut into slices, between which the waiter reads the row. A wait holds a snapshot, its connection may be
+     * dead, and the key may have gone to a waiter that is cut off.
+     */
+    private static final long SLICE = TimeUnit.SECONDS.toNanos(1);
 
     /** How long a waiter lets the key's holder take a free row. Longer than a commit. */
     private static final long LONGEST_PASSING = TimeUnit.MILLISECONDS.toNanos(500);
-
-    /** A shorter wait is not worth the session that its timeout costs. */
-    private static final long SHORTEST_WAIT = TimeUnit.MILLISECONDS.toNanos(10);
 
     /** How often the key's holder polls a row that another owner still has. */
     private static final long GLANCE = TimeUnit.MILLISECONDS.toNanos(50);
@@ -43,6 +42,7 @@ final class AdvisoryAcquisition {
     private final AdvisorySessions sessions;
     private final Claims claims;
     private final AdvisoryRenewalBatch renewal;
+    private final TableBackend rows;
     private final Claim claim;
     private final String name;
     private final String tried;
@@ -57,19 +57,16 @@ final class AdvisoryAcquisition {
     /** Whether it waited in the queue for a lock that was free. */
     private boolean waitedInVain;
 
-    /** The last refusal, and when it was read. */
-    private long rest;
-
-    private long restRead;
-
     AdvisoryAcquisition(
             AdvisoryDialect dialect,
             BackendContext context,
             AdvisorySessions sessions,
             Claims claims,
             AdvisoryRenewalBatch renewal,
+            TableBackend rows,
             Claim claim,
             Duration patience) {
+        this.rows = rows;
         this.dialect = dialect;
         this.context = context;
         this.sessions = sessions;
@@ -126,7 +123,9 @@ final class AdvisoryAcquisition {
             }
             state.ended();
         }
-        claims.admit(state, patient, tried);
+        if (!claims.tryAdmit(state)) {
+            return rows.acquire(claim, Duration.ofNanos(Math.max(0, patient.left())));
+        }
         long nap = AdvisorySessions.FIRST_NAP;
         SQLException busy = null;
         while (true) {
@@ -144,7 +143,7 @@ final class AdvisoryAcquisition {
                 sessions.discard(session);
                 sessions.requireOpen(tried);
                 if (dialect.isBroken(e)) {
-                    sessions.closeIdle();
+                    sessions.distrustIdle();
                 }
                 boolean inTime = end.left() > Math.min(dialect.leastNanos(), sessions.callNanos() / 2) + nap;
                 if (!dialect.isBusy(e) || !inTime) {
@@ -165,7 +164,7 @@ final class AdvisoryAcquisition {
         }
     }
 
-    /** One attempt. Returns null if the session was closed in an unknown state, to retry with another. */
+    /** One attempt. Returns null after a slice of waiting. */
     private @Nullable Attempt attempt(ClaimState state, AdvisorySession session)
             throws SQLException, InterruptedException {
         sessions.limit(session, end);
@@ -179,7 +178,8 @@ final class AdvisoryAcquisition {
             return withKey(state, session);
         }
         Row row = look(session);
-        boolean place = patient.left() >= SHORTEST_WAIT && claims.tryStartWaiting();
+        long shortest = dialect.shortestWait().toNanos();
+        boolean place = patient.left() >= shortest && claims.tryStartWaiting();
         try {
             for (long nap = AdvisorySessions.FIRST_NAP / 4;
                     !place && nap <= 2 * AdvisorySessions.FIRST_NAP && free(row);
@@ -212,13 +212,11 @@ final class AdvisoryAcquisition {
                 sessions.giveBack(state, session);
                 return held(row);
             }
-            note(row);
-            long wait = Math.min(patient.left(), free(row) ? LONGEST_PASSING : LONGEST_WAIT);
-            if (!await(session, Math.max(wait, SHORTEST_WAIT))) {
-                // Whether it got the key at the last moment is not known.
-                sessions.discard(session);
+            long wait = Math.min(patient.left(), free(row) ? LONGEST_PASSING : SLICE);
+            if (!await(session, Math.max(wait, shortest))) {
+                sessions.giveBack(state, session);
                 waitedInVain = free(row);
-                return patient.left() < SHORTEST_WAIT ? held() : null;
+                return null;
             }
         } finally {
             if (place) {
@@ -280,8 +278,7 @@ final class AdvisoryAcquisition {
         try {
             sessions.threads().execute(() -> {
                 try {
-                    dialect.await(session.db(), key, Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos)));
-                    had.complete(true);
+                    had.complete(dialect.await(session.db(), key, Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos))));
                 } catch (Throwable e) {
                     had.completeExceptionally(e);
                 }
@@ -299,9 +296,6 @@ final class AdvisoryAcquisition {
             throw new SQLException("the server gave no answer while it was waited for", "08006", e);
         } catch (ExecutionException e) {
             if (e.getCause() instanceof SQLException cause) {
-                if (dialect.isBusy(cause)) {
-                    return false;
-                }
                 throw cause;
             }
             throw new SQLException("no answer (" + e.getCause() + ")", "08006", e);
@@ -309,17 +303,14 @@ final class AdvisoryAcquisition {
     }
 
     private @Nullable Long takeRow(String sql, AdvisorySession session) throws SQLException {
-        // Tokens are positive: 0 stands for NULL.
-        List<Long> tokens =
-                session.db().change(sql, r -> r.getLong(1), dialect.acquireParameters(name, claim.owner(), lease));
-        return tokens.isEmpty() || tokens.get(0) == 0 ? null : tokens.get(0);
+        return dialect.acquire(session.db(), sql, name, claim.owner(), lease);
     }
 
     private @Nullable Row look(AdvisorySession session) throws SQLException {
         Row row = sessions.look(session, tried, name);
         if (row != null && row.live() && row.rest > row.lease + 1) {
             // More than a lease remains, so the clock was set back. Cut it to one lease.
-            session.db().change(dialect.statements().clamp(), r -> true, name, String.valueOf(row.owner));
+            dialect.clamp(session.db(), name, String.valueOf(row.owner));
             return sessions.look(session, tried, name);
         }
         return row;
@@ -334,17 +325,7 @@ final class AdvisoryAcquisition {
         return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, since));
     }
 
-    private void note(@Nullable Row row) {
-        rest = row != null && row.live() ? TimeUnit.MILLISECONDS.toNanos(row.rest) : 0;
-        restRead = System.nanoTime();
-    }
-
-    private Attempt held(@Nullable Row row) {
-        note(row);
-        return held();
-    }
-
-    private Attempt held() {
-        return Attempt.held(PAUSE, Duration.ofNanos(Math.max(0, rest - (System.nanoTime() - restRead))));
+    private static Attempt held(@Nullable Row row) {
+        return Attempt.held(PAUSE, Duration.ofMillis(row != null && row.live() ? row.rest : 0));
     }
 }

@@ -23,14 +23,18 @@ import java.util.Set;
  * another session. Grants and renewals count only after a durable commit, so a crash never loses them. A row expires
  * even if a dead session still has its key.
  *
- * <p>Each claim and each wait has its own session, with at most one key. The server ends a session that is idle for a
- * lease. Waits run on separate threads, because a thread that reads from the driver cannot be interrupted.
+ * <p>A limited number of claims and waits have a session each, with at most one key. Further claims are rows alone, kept
+ * by a {@link TableBackend} over the same pool. The server ends a session that is idle for a lease. Waits run on separate threads, because a thread that reads from the driver cannot be interrupted.
  */
 final class AdvisoryBackend implements LockBackend, ServerVersions {
+
+    /** For claims without a key: two for acquires, one for renewals, one for releases and lookups. */
+    static final int ROW_SESSIONS = 4;
 
     private final AdvisoryDialect dialect;
     private final BackendContext context;
     private final AdvisorySessions sessions;
+    private final TableBackend rows;
     private final Claims claims;
     private final AdvisoryRenewalBatch renewal;
     private final AdvisoryRelease release;
@@ -39,9 +43,10 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
         this.dialect = dialect;
         this.context = context;
         sessions = new AdvisorySessions(dialect, context, this::onSweep);
-        claims = new Claims(dialect, sessions, limit);
-        renewal = new AdvisoryRenewalBatch(dialect, context, sessions, claims);
-        release = new AdvisoryRelease(dialect, sessions, claims);
+        rows = new TableBackend(dialect, context, sessions, ROW_SESSIONS);
+        claims = new Claims(sessions, limit);
+        renewal = new AdvisoryRenewalBatch(dialect, context, sessions, claims, rows);
+        release = new AdvisoryRelease(dialect, sessions, claims, rows);
     }
 
     private void onSweep() {
@@ -51,22 +56,13 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     /** Connects at once, so that what is wrong with the database is found out here. */
     static AdvisoryBackend open(AdvisoryDialect dialect, BackendContext context, int limit) {
         AdvisoryBackend backend = new AdvisoryBackend(dialect, context, limit);
-        try {
-            backend.sessions.uninterrupted("open", false, backend.sessions.callEnd(), session -> true);
-        } catch (RuntimeException e) {
-            backend.close();
-            throw e;
-        }
+        backend.rows.opened();
         return backend;
     }
 
     @Override
     public Set<String> serverVersions() {
-        return sessions.uninterrupted(
-                "read the server version",
-                false,
-                sessions.callEnd(),
-                session -> Set.of(session.db().serverVersion()));
+        return rows.serverVersions();
     }
 
     @Override
@@ -81,7 +77,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
 
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        return new AdvisoryAcquisition(dialect, context, sessions, claims, renewal, claim, patience).run();
+        return new AdvisoryAcquisition(dialect, context, sessions, claims, renewal, rows, claim, patience).run();
     }
 
     @Override
@@ -96,21 +92,11 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        String encoded = StoredLayout.encode(Claim.requireName(name));
-        String tried = "look at " + encoded;
-        Row row = sessions.uninterrupted(
-                        tried,
-                        false,
-                        sessions.callEnd(),
-                        session -> Optional.ofNullable(sessions.look(session, tried, encoded)))
-                .orElse(null);
-        return row != null && row.live()
-                ? Optional.of(Holder.of(String.valueOf(row.owner), row.token, Duration.ofMillis(row.rest)))
-                : Optional.empty();
+        return rows.holder(name);
     }
 
     @Override
     public void close() {
-        sessions.close();
+        rows.close();
     }
 }

@@ -9,6 +9,7 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -47,12 +48,13 @@ interface AdvisoryDialect extends Dialect {
     /** Takes the key if nobody has it, without waiting. */
     boolean tryLock(Connected db, Object key) throws SQLException;
 
-    /**
-     * Waits in the server's queue, and returns when the session has the key.
-     *
-     * @throws SQLException that {@link #isBusy} if it did not get it in this time
-     */
-    void await(Connected db, Object key, long millis) throws SQLException;
+    /** Waits in the server's queue. Returns false only if the session certainly does not have the key. */
+    boolean await(Connected db, Object key, long millis) throws SQLException;
+
+    /** The shortest wait that the server can do, and that is worth a request. */
+    default Duration shortestWait() {
+        return Duration.ofMillis(10);
+    }
 
     /** Gives the key up. False if the session did not have it. */
     boolean unlock(Connected db, Object key) throws SQLException;
@@ -70,16 +72,26 @@ interface AdvisoryDialect extends Dialect {
      */
     Kept renew(Connected db, Object key, Grant grant) throws SQLException;
 
+    /** Renews one row without regard to the key. Returns what {@link Kept#lease} would. */
+    default long renewRow(Connected db, Grant grant) throws SQLException {
+        List<Long> leases = renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
+        if (!leases.isEmpty()) {
+            return leases.get(0);
+        }
+        Query whether = ended(List.of(grant));
+        return whether != null && !db.query(whether, row -> true).isEmpty() ? 0 : Kept.UNKNOWN;
+    }
+
     /** A lease in milliseconds, 0 if the claim has ended, or less if nothing is known; and whether the key is there. */
     record Kept(long lease, boolean had) {
         static final long UNKNOWN = -1;
     }
 
     /** A key of 64 bits for a name in this table. Its derivation is frozen: others would exclude nobody. */
-    static long hash(String schema, String name) {
+    static long hash(String schema, String table, String name) {
         try {
             byte[] digest = MessageDigest.getInstance("SHA-256")
-                    .digest((schema + "\0mortise_lock\0" + name).getBytes(StandardCharsets.UTF_8));
+                    .digest((schema + "\0" + table + "\0" + name).getBytes(StandardCharsets.UTF_8));
             return ByteBuffer.wrap(digest).getLong();
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException(e);

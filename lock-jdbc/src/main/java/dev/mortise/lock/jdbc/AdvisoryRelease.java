@@ -4,6 +4,7 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
 import dev.mortise.lock.spi.Claim;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /** Clears an advisory claim's row and gives up its advisory lock. Thread-safe. */
@@ -14,8 +15,10 @@ final class AdvisoryRelease {
     private final AdvisoryDialect dialect;
     private final AdvisorySessions sessions;
     private final Claims claims;
+    private final TableBackend rows;
 
-    AdvisoryRelease(AdvisoryDialect dialect, AdvisorySessions sessions, Claims claims) {
+    AdvisoryRelease(AdvisoryDialect dialect, AdvisorySessions sessions, Claims claims, TableBackend rows) {
+        this.rows = rows;
         this.dialect = dialect;
         this.sessions = sessions;
         this.claims = claims;
@@ -26,10 +29,8 @@ final class AdvisoryRelease {
         Deadline end = sessions.callEnd();
         ClaimState state = claims.get(claim);
         if (state != null) {
-            if (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
-                // Abort the other call instead of waiting for its timeout.
-                state.breakOff();
-                if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
+            while (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
+                if (end.isOver()) {
                     throw Failures.timeout(
                             dialect,
                             "release " + name,
@@ -37,6 +38,8 @@ final class AdvisoryRelease {
                             "ask again",
                             false);
                 }
+                // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
+                state.breakOff();
             }
             try {
                 if (state.isGranted()) {
@@ -46,7 +49,7 @@ final class AdvisoryRelease {
                 state.turn().unlock();
             }
         }
-        return clear(claim, name, end);
+        return clear(claim, end);
     }
 
     private boolean release(Claim claim, String name, ClaimState state, Deadline end) {
@@ -81,7 +84,7 @@ final class AdvisoryRelease {
             claims.leave(claim, state);
         }
         // Its session is closed, or was lost before.
-        boolean live = clear(claim, name, end);
+        boolean live = clear(claim, end);
         if (!live && effect && failure != null) {
             // The failed request may have ended the claim, so "false" could be wrong.
             throw Failures.of(dialect, "release " + name, failure, true);
@@ -90,8 +93,7 @@ final class AdvisoryRelease {
     }
 
     /** Clears the row for this owner over any session. */
-    private boolean clear(Claim claim, String name, Deadline end) {
-        return sessions.uninterrupted(
-                "release " + name, true, end, session -> dialect.release(session.db(), name, claim.owner()));
+    private boolean clear(Claim claim, Deadline end) {
+        return rows.release(claim, Duration.ofNanos(Math.max(0, end.left())));
     }
 }

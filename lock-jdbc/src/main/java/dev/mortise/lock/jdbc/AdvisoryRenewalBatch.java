@@ -16,14 +16,15 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /**
  * Renews advisory claims in parallel, each on its own session. A claim that has lost its session renews its row over
- * another, and retakes the advisory lock if it is free.
+ * another, and retakes the advisory lock if it is free. Claims that are rows alone are renewed in batches.
  */
 final class AdvisoryRenewalBatch {
     /** Renewals of one call that run at once. */
@@ -33,8 +34,15 @@ final class AdvisoryRenewalBatch {
     private final BackendContext context;
     private final AdvisorySessions sessions;
     private final Claims claims;
+    private final TableBackend rows;
 
-    AdvisoryRenewalBatch(AdvisoryDialect dialect, BackendContext context, AdvisorySessions sessions, Claims claims) {
+    AdvisoryRenewalBatch(
+            AdvisoryDialect dialect,
+            BackendContext context,
+            AdvisorySessions sessions,
+            Claims claims,
+            TableBackend rows) {
+        this.rows = rows;
         this.dialect = dialect;
         this.context = context;
         this.sessions = sessions;
@@ -43,36 +51,38 @@ final class AdvisoryRenewalBatch {
 
     Renewal renew(Collection<Grant> grants) {
         Deadline end = sessions.callEnd();
-        Map<Grant, Kept> answers = new ConcurrentHashMap<>();
-        Map<Grant, Long> sinces = new ConcurrentHashMap<>();
+        Queue<Renewal> results = new ConcurrentLinkedQueue<>();
         Queue<LockStoreException> failures = new ConcurrentLinkedQueue<>();
         // Removes duplicates.
         Map<String, Grant> asked = new LinkedHashMap<>();
         grants.forEach(grant -> asked.put(grant.name() + "\0" + grant.owner() + "\0" + grant.token(), grant));
-        Queue<Grant> waiting = new ConcurrentLinkedQueue<>(asked.values());
+        Map<Boolean, List<Grant>> byState =
+                asked.values().stream().collect(Collectors.partitioningBy(grant -> claims.get(grant.claim()) != null));
+        Queue<Supplier<Renewal>> waiting = new ConcurrentLinkedQueue<>();
+        List<Grant> rowsAlone = Objects.requireNonNull(byState.get(false));
+        if (!rowsAlone.isEmpty()) {
+            waiting.add(() -> rows.renew(rowsAlone));
+        }
+        Objects.requireNonNull(byState.get(true)).forEach(grant -> waiting.add(() -> renewOne(grant, end)));
         Runnable work = () -> {
-            for (Grant grant = waiting.poll(); grant != null; grant = waiting.poll()) {
+            for (Supplier<Renewal> next = waiting.poll(); next != null; next = waiting.poll()) {
                 try {
-                    renewOne(grant, end, answers, sinces);
+                    results.add(next.get());
                 } catch (LockStoreException e) {
                     failures.add(e);
                 }
             }
         };
-        if (asked.size() == 1) {
+        if (waiting.size() == 1) {
             work.run();
         } else {
-            together(work, Math.min(RENEWING, asked.size()), end);
+            together(work, Math.min(RENEWING, waiting.size()), end);
         }
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
-        for (Grant grant : asked.values()) {
-            Kept kept = answers.get(grant);
-            if (kept != null && kept.lease() == 0) {
-                ended.add(grant);
-            } else if (kept != null && kept.lease() > 0) {
-                live.add(grant.renewed(Duration.ofMillis(kept.lease()), Objects.requireNonNull(sinces.get(grant))));
-            }
+        for (Renewal result : results) {
+            live.addAll(result.live());
+            ended.addAll(result.ended());
         }
         LockStoreException failure = failures.peek();
         if (failure != null && live.isEmpty() && ended.isEmpty()) {
@@ -98,47 +108,32 @@ final class AdvisoryRenewalBatch {
         }
     }
 
-    private void renewOne(Grant grant, Deadline end, Map<Grant, Kept> answers, Map<Grant, Long> sinces) {
-        String name = StoredLayout.encode(grant.name());
+    private Renewal renewOne(Grant grant, Deadline end) {
         ClaimState state = claims.get(grant.claim());
-        if (state != null && end.awaitUninterruptibly(state.turn()::tryLock)) {
+        if (state != null) {
+            if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
+                return Renewal.of(List.of(), List.of());
+            }
             try {
                 if (state.isGranted() && state.token() == grant.token()) {
-                    Kept kept = renew(state, dialect.key(name), grant, end);
-                    if (kept.lease() == 0) {
+                    long lease = renew(state, dialect.key(StoredLayout.encode(grant.name())), grant, end)
+                            .lease();
+                    if (lease == 0) {
                         claims.leave(grant.claim(), state);
                     }
-                    sinces.put(grant, state.since());
-                    answers.put(grant, kept);
-                    return;
+                    return Renewal.of(
+                            lease > 0 ? List.of(grant.renewed(Duration.ofMillis(lease), state.since())) : List.of(),
+                            lease == 0 ? List.of(grant) : List.of());
                 }
             } finally {
                 state.turn().unlock();
             }
         }
-        // The claim has no local state, so its row alone decides.
-        sessions.uninterrupted("renew " + name, true, end, session -> {
-            sinces.put(grant, context.nanoTime());
-            answers.put(grant, renewRow(session, grant));
-            return true;
-        });
+        return rows.renew(List.of(grant));
     }
 
     private Kept renewRow(AdvisorySession session, Grant grant) throws SQLException {
-        Dialect.Query query = dialect.renew(List.of(grant));
-        List<Long> leases = session.db()
-                .query(
-                        query.sql(),
-                        r -> Math.max(0, r.getLong(4)),
-                        query.parameters().toArray());
-        boolean ended = dialect.silenceMeansEnded();
-        Dialect.Query whether = leases.isEmpty() && !ended ? dialect.ended(List.of(grant)) : null;
-        if (whether != null) {
-            ended = !session.db()
-                    .query(whether.sql(), r -> true, whether.parameters().toArray())
-                    .isEmpty();
-        }
-        return new Kept(leases.isEmpty() ? ended ? 0 : Kept.UNKNOWN : leases.get(0), false);
+        return new Kept(dialect.renewRow(session.db(), grant), false);
     }
 
     /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */

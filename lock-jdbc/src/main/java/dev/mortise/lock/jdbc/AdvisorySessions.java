@@ -6,14 +6,12 @@ import dev.mortise.lock.spi.BackendContext;
 import java.sql.SQLException;
 import java.util.Deque;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -21,22 +19,20 @@ import org.jspecify.annotations.Nullable;
 /**
  * The pool of sessions for strategy {@code advisory}. Thread-safe.
  *
- * <p>A session returns to the pool only after the server has confirmed that it holds no advisory lock. After an error,
- * an interrupt or a timeout that is unknown, so the session is closed.
+ * <p>A session returns to the pool only after the server has confirmed that it holds no advisory lock. After an error
+ * or an interrupt that is unknown, so the session is closed.
  */
-final class AdvisorySessions {
+final class AdvisorySessions implements SessionSource {
     static final long FIRST_NAP = TimeUnit.MILLISECONDS.toNanos(5);
     static final long LONGEST_NAP = TimeUnit.MILLISECONDS.toNanos(200);
 
-    /** Extra sessions for lookups and for clearing rows. */
-    static final int OTHERS = 2;
+    /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
+    private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
 
     /** A session that was not used for longer is tried before it is used. */
     private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
 
-    private final Semaphore others = new Semaphore(OTHERS, true);
-
-    private final Set<AdvisorySession> all = ConcurrentHashMap.newKeySet();
+    private final Map<Connected, AdvisorySession> all = new ConcurrentHashMap<>();
 
     /** Those with no key that nobody uses, the latest used first. */
     private final Deque<AdvisorySession> idle = new ConcurrentLinkedDeque<>();
@@ -61,50 +57,19 @@ final class AdvisorySessions {
         return threads;
     }
 
-    interface Work<T> {
-        T on(AdvisorySession session) throws SQLException;
+    @Override
+    public Connected borrow(long nanos) throws SQLException {
+        return borrow(0, Deadline.after(nanos)).db();
     }
 
-    /** Runs work that takes no key, and retries while the database is busy. */
-    <T> T uninterrupted(String tried, boolean writes, Deadline end, Work<T> work) {
-        if (!end.awaitUninterruptibly(others::tryAcquire)) {
-            throw Failures.timeout(
-                    dialect,
-                    tried,
-                    "other calls of this client kept its sessions for too long",
-                    "look for a slow or hanging server, and for who keeps rows locked",
-                    false);
-        }
-        try {
-            long nap = FIRST_NAP;
-            while (true) {
-                AdvisorySession session = null;
-                try {
-                    requireOpen(tried);
-                    session = borrow(0, end);
-                    limit(session, end);
-                    T answer = work.on(session);
-                    giveBack(session);
-                    return answer;
-                } catch (SQLException e) {
-                    discard(session);
-                    requireOpen(tried);
-                    if (dialect.isBroken(e)) {
-                        closeIdle();
-                    }
-                    if (!dialect.isBusy(e) || end.left() <= Math.min(dialect.leastNanos(), callNanos() / 2) + nap) {
-                        throw Failures.of(
-                                dialect, tried, e, writes && session != null && dialect.mayHaveTakenEffect(e));
-                    }
-                } catch (RuntimeException e) {
-                    discard(session);
-                    throw e;
-                }
-                end.pauseUninterruptibly(nap / 2 + ThreadLocalRandom.current().nextLong(nap));
-                nap = Math.min(2 * nap, LONGEST_NAP);
-            }
-        } finally {
-            others.release();
+    @Override
+    public void giveBack(Connected db, boolean healthy) {
+        AdvisorySession session = all.get(db);
+        if (healthy && session != null) {
+            giveBack(session);
+        } else {
+            all.remove(db);
+            db.session.close();
         }
     }
 
@@ -133,12 +98,12 @@ final class AdvisorySessions {
                 System.getLogger(AdvisorySessions.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
                 discard(session);
                 // The others were not used for even longer.
-                closeIdle();
+                distrustIdle();
             }
         }
-        long settled = lease > 0 ? lease : Math.max(1, 4 * context.callTimeout().toMillis());
+        long settled = lease > 0 ? lease : ROW_SESSION_MILLIS;
         AdvisorySession session = new AdvisorySession(new Connected(dialect.open(again, limited(end))), settled);
-        all.add(session);
+        all.put(session.db(), session);
         boolean kept = false;
         try {
             limit(session, end);
@@ -176,7 +141,7 @@ final class AdvisorySessions {
         session.db().used = System.nanoTime();
         idle.push(session);
         if (closed) {
-            closeIdle();
+            distrustIdle();
         } else {
             sweepIn(session.longestIdle());
         }
@@ -185,13 +150,14 @@ final class AdvisorySessions {
     /** Closes a session whose state is unknown. */
     void discard(@Nullable AdvisorySession session) {
         if (session != null) {
-            all.remove(session);
+            all.remove(session.db());
             // Not its statements one by one: some drivers would send a cancel for one that is under way.
             session.db().session.close();
         }
     }
 
-    void closeIdle() {
+    @Override
+    public void distrustIdle() {
         for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
             discard(session);
         }
@@ -218,7 +184,7 @@ final class AdvisorySessions {
             }
         }
         onSweep.run();
-        all.stream().mapToLong(AdvisorySession::longestIdle).min().ifPresent(this::sweepIn);
+        all.values().stream().mapToLong(AdvisorySession::longestIdle).min().ifPresent(this::sweepIn);
     }
 
     long callNanos() {
@@ -235,11 +201,12 @@ final class AdvisorySessions {
         }
     }
 
-    void close() {
+    @Override
+    public void close() {
         closed = true;
-        closeIdle();
+        distrustIdle();
         // Calls in progress fail. Held claims keep their rows until they expire.
-        all.forEach(AdvisorySession::abort);
+        all.values().forEach(AdvisorySession::abort);
         all.clear();
         threads.shutdown();
     }

@@ -1,14 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.Claim;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** This client's advisory claims, and the limits on how many may hold a session or wait at the server. Thread-safe. */
+/** This client's claims that have a session, and the limits on how many may hold a session or wait at the server. Thread-safe. */
 final class Claims {
     /** How many acquires may wait in the server's queue. Others poll. */
     static final int WAITING = 8;
@@ -21,15 +19,11 @@ final class Claims {
     /** The claims that this client has, or is about to. */
     private final Map<Claim, ClaimState> states = new ConcurrentHashMap<>();
 
-    private final AdvisoryDialect dialect;
     private final AdvisorySessions sessions;
-    private final int limit;
 
-    Claims(AdvisoryDialect dialect, AdvisorySessions sessions, int limit) {
-        this.dialect = dialect;
+    Claims(AdvisorySessions sessions, int limit) {
         this.sessions = sessions;
-        this.limit = limit;
-        permits = new Semaphore(limit, true);
+        permits = new Semaphore(limit);
     }
 
     @Nullable
@@ -49,33 +43,13 @@ final class Claims {
         queue.release();
     }
 
-    /** Reserves a session for the claim, or throws at the end of the patience. */
-    void admit(ClaimState state, Deadline patient, String tried) throws InterruptedException {
-        if (state.hasPermit()) {
-            return;
+    /** Reserves a session for the claim. Returns false if none is left. */
+    boolean tryAdmit(ClaimState state) {
+        if (!state.hasPermit() && permits.availablePermits() == 0) {
+            dropExpired();
         }
-        // A moment at least: others may be about to give theirs back.
-        long wait = Math.max(patient.left(), sessions.callNanos() / 4);
-        if (!permits.tryAcquire(0, TimeUnit.NANOSECONDS)) {
-            for (Deadline until = Deadline.after(wait); ; ) {
-                long left = until.left();
-                dropExpired();
-                if (permits.tryAcquire(Math.min(left, AdvisorySessions.LONGEST_NAP), TimeUnit.NANOSECONDS)) {
-                    break;
-                }
-                sessions.requireOpen(tried);
-                if (left <= 0) {
-                    throw Failures.timeout(
-                            dialect,
-                            tried,
-                            "all " + limit + " sessions of this client have a lock or wait for one",
-                            "raise the option sessions, and max_connections of the server with it; for many or long"
-                                    + " holds take strategy=table, which needs no session for each",
-                            false);
-                }
-            }
-        }
-        state.setPermit(true);
+        state.setPermit(state.hasPermit() || permits.tryAcquire());
+        return state.hasPermit();
     }
 
     /** Forgets the claim and frees its session. Requires its turn. */

@@ -11,6 +11,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /** A connection with the statements prepared on it. Used by one thread at a time. */
 final class Connected {
@@ -74,6 +75,30 @@ final class Connected {
         }
     }
 
+    <T> List<T> query(Dialect.Query query, Reader<T> reader) throws SQLException {
+        return query(query.sql(), reader, query.parameters().toArray());
+    }
+
+    /** Runs a statement that reports a value by {@code LAST_INSERT_ID(…)}. Returns null if it changed no row. */
+    @Nullable
+    Long updateWithId(String sql, Object... parameters) throws SQLException {
+        try (PreparedStatement statement =
+                session.connection().prepareStatement(sql, Statement.RETURN_GENERATED_KEYS)) {
+            bind(statement, parameters);
+            int changed = statement.executeUpdate();
+            requireNoWarning(statement);
+            if (changed == 0) {
+                return null;
+            }
+            try (ResultSet id = statement.getGeneratedKeys()) {
+                if (!id.next()) {
+                    throw new SQLException("the driver or a proxy dropped the result of LAST_INSERT_ID", "01000");
+                }
+                return id.getLong(1);
+            }
+        }
+    }
+
     /** How many rows it found to change. */
     int update(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
@@ -128,10 +153,14 @@ final class Connected {
             statement = session.connection().prepareStatement(limited);
             statements.put(limited, statement);
         }
+        bind(statement, parameters);
+        return statement;
+    }
+
+    private static void bind(PreparedStatement statement, Object[] parameters) throws SQLException {
         for (int i = 0; i < parameters.length; i++) {
             statement.setObject(i + 1, parameters[i]);
         }
-        return statement;
     }
 
     private static <T> List<T> read(ResultSet rows, Reader<T> reader) throws SQLException {

@@ -1,31 +1,64 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.Deadline;
 import java.sql.Connection;
 import java.sql.Driver;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.Objects;
 import java.util.Properties;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /**
- * Connects to one store under one limit. Drivers count in seconds, or for each of several steps and addresses; only from
- * another thread is there one limit for all of them.
+ * Gets connections from a driver or a pool under one time limit, on other threads. Drivers limit each step and address
+ * separately, and pools have their own limits. The threads inherit no thread-local state, so a DataSource cannot route by
+ * the caller's tenant or return the caller's transaction.
  *
- * <p>A connection that comes too late serves the next call. Else a busy server, which takes longer for a connection than a call may
- * last, would make one after the other, each for nothing, and serve nobody. Each call begins one of its own all the same: an
- * earlier one may be on its way to an address that never answers.
+ * <p>A connection that comes too late serves the next call, or an overloaded server would serve nobody. Each call starts
+ * its own attempt all the same, because an earlier one may never end. Thread-safe.
  */
 final class Connector {
+    /** No connection came in time. */
+    static final class Timeout extends Refusal {
+        private static final long serialVersionUID = 1;
+
+        Timeout(String what, String advice) {
+            super(what, advice, null, true);
+        }
+    }
+
+    /** Bounds the threads that wait for a pool without a timeout. */
+    private static final int MOST_ATTEMPTS = 32;
+
+    /** A pool may be stuck validating a dropped connection, while it could give another. */
+    private static final int ATTEMPTS_PER_BORROW = 4;
+
+    private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(250);
+
+    private static final Executor THREADS =
+            new ThreadPoolExecutor(0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
+                Thread thread = new Thread(null, task, "mortise-jdbc-connect", 0, false);
+                thread.setDaemon(true);
+                return thread;
+            });
+
     /** Longer than it takes a caller that was told of the silence to ask again; an idle connection is not trusted for longer either. */
     static final Duration SOON = Duration.ofSeconds(1);
 
     private final long kept;
+    private final int attemptsPerCall;
+    private final String silence;
+    private final String advice;
+    private final Semaphore attempts = new Semaphore(MOST_ATTEMPTS);
 
     /** Those who wait, in the order of their coming. */
     private final Deque<CompletableFuture<Connection>> callers = new ArrayDeque<>();
@@ -33,14 +66,41 @@ final class Connector {
     /** Connections for which nobody waited. */
     private final Deque<Connection> late = new ArrayDeque<>();
 
-    /** @param kept how long a connection that came too late waits for a call; then it is closed */
+    /** For a driver. A connection that came too late waits for a call for {@code kept}, and is then closed. */
     Connector(Duration kept) {
-        this.kept = kept.toNanos();
+        this(kept, 1, "the server did not answer", "check that the server runs, and that no firewall is between");
     }
 
-    /** @throws SQLException as the driver throws it; or a {@link Refusal} if none has come in time */
+    private Connector(Duration kept, int attemptsPerCall, String silence, String advice) {
+        this.kept = kept.toNanos();
+        this.attemptsPerCall = attemptsPerCall;
+        this.silence = silence;
+        this.advice = advice;
+    }
+
+    /** For a pool. The arguments describe a timeout. */
+    static Connector forPool(String silence, String advice) {
+        return new Connector(Duration.ZERO, ATTEMPTS_PER_BORROW, silence, advice);
+    }
+
     Connection connect(Driver driver, String url, Properties properties, long nanos) throws SQLException {
-        long end = System.nanoTime() + nanos;
+        return connect(
+                () -> {
+                    Connection connection = driver.connect(url, properties);
+                    if (connection == null) {
+                        throw new SQLException("the driver did not take the URL");
+                    }
+                    return connection;
+                },
+                nanos);
+    }
+
+    /**
+     * Waits through interrupts.
+     *
+     * @throws SQLException as the source throws it, or a {@link Timeout}
+     */
+    Connection connect(Callable<Connection> source, long nanos) throws SQLException {
         CompletableFuture<Connection> caller = new CompletableFuture<>();
         synchronized (this) {
             Connection there = late.poll();
@@ -49,56 +109,55 @@ final class Connector {
             }
             callers.add(caller);
         }
-        Thread thread = Threads.daemon("mortise-jdbc-connect", () -> {
-            try {
-                Connection connection = driver.connect(url, properties);
-                if (connection == null) {
-                    throw new SQLException("the driver did not take the URL");
-                }
-                give(connection, caller);
-            } catch (Throwable e) {
-                caller.completeExceptionally(e);
+        try (Deadline end = Deadline.uninterruptible(Duration.ofNanos(nanos))) {
+            do {
+                start(source, caller);
+                end.part(Math.max(SHORTEST_ATTEMPT, nanos / attemptsPerCall + 1))
+                        .await(caller);
+            } while (!caller.isDone() && !end.isOver());
+            if (!caller.isDone()) {
+                caller.completeExceptionally(
+                        new Timeout(silence + " within " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", advice));
             }
-        });
-        try {
-            thread.start();
-        } catch (OutOfMemoryError e) {
-            // No more threads. Not thrown from here: the caller may have been given another one's connection by now.
-            caller.completeExceptionally(e);
-        }
-        boolean interrupted = false;
-        try {
-            while (true) {
-                try {
-                    return caller.get(Math.max(0, end - System.nanoTime()), TimeUnit.NANOSECONDS);
-                } catch (InterruptedException e) {
-                    interrupted = true;
-                } catch (TimeoutException e) {
-                    SQLException silence = Refusal.temporary(
-                            "the server did not answer within "
-                                    + Duration.ofNanos(nanos).toMillis() + " ms",
-                            "check that the server runs, and that no firewall is between",
-                            null);
-                    if (caller.completeExceptionally(silence)) {
-                        throw silence;
-                    }
-                    // It has come at this very moment.
-                    end = Long.MAX_VALUE / 2 + System.nanoTime();
-                } catch (ExecutionException e) {
-                    Throwable cause = e.getCause() == null ? e : e.getCause();
-                    throw cause instanceof SQLException sql
-                            ? sql
-                            : new SQLException("no connection (" + cause + ")", "08001", cause);
-                }
-            }
+            return Objects.requireNonNull(end.await(caller));
+        } catch (ExecutionException e) {
+            Throwable cause = e.getCause() == null ? e : e.getCause();
+            throw cause instanceof SQLException sql
+                    ? sql
+                    : new SQLException("no connection (" + cause + ")", "08001", cause);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
         } finally {
             synchronized (this) {
                 callers.removeIf(each -> each == caller);
             }
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
         }
+    }
+
+    private void start(Callable<Connection> source, CompletableFuture<Connection> caller) {
+        if (!attempts.tryAcquire()) {
+            return;
+        }
+        try {
+            THREADS.execute(() -> {
+                try {
+                    give(source.call(), caller);
+                } catch (Throwable e) {
+                    caller.completeExceptionally(e);
+                } finally {
+                    attempts.release();
+                }
+            });
+        } catch (OutOfMemoryError e) {
+            // No more threads. Not thrown from here: the caller may have been given another one's connection by now.
+            attempts.release();
+            caller.completeExceptionally(e);
+        }
+    }
+
+    /** Ends the calls that wait now. */
+    synchronized void failWaiting(Exception failure) {
+        callers.forEach(caller -> caller.completeExceptionally(failure));
     }
 
     /** To who began it; if he has gone, to whoever has waited longest, or to who comes soon. */

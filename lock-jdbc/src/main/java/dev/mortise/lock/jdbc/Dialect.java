@@ -35,6 +35,16 @@ interface Dialect {
     /** The strategy of {@link AdvisoryBackend}. */
     String ADVISORY = "advisory";
 
+    /**
+     * The condition for a row that this client understands. Both strategies decide by the row alone, so either may take
+     * over a free or expired row of the other.
+     *
+     * @param alias with its dot, or empty
+     */
+    static String isLockRow(String alias) {
+        return alias + "format = " + FORMAT + " AND " + alias + "strategy IN ('" + TABLE + "', '" + ADVISORY + "')";
+    }
+
     /** What the column {@code strategy} says in rows of these statements. */
     String strategy();
 
@@ -47,8 +57,13 @@ interface Dialect {
     /** How many sessions may be open at once. */
     int sessions();
 
-    /** Whether a session is kept for the next call, with the statements prepared on it, or closed after each. */
-    boolean keepsSessions();
+    /** Where strategy {@code table} gets its sessions. */
+    SessionSource sessionSource(Duration callTimeout);
+
+    /** How long the driver may need to find a server, if that is more than a call timeout. */
+    default Duration connectTime() {
+        return Duration.ZERO;
+    }
 
     /**
      * Connects, checks that the database is set up as the guarantees need it, and makes the table if it is not there.
@@ -97,7 +112,7 @@ interface Dialect {
      * The statements for one name.
      *
      * @param acquire takes a name that has no row, is free or has ended, for a new token; or starts the lease anew for the
-     *     owner it has, under the same token. Else it does nothing, and answers nothing. Rows of another format or strategy
+     *     owner it has, under the same token. Else it does nothing, and answers nothing. Rows of an unknown format or strategy
      *     are neither. In: {@link #acquireParameters}. Out: token, or NULL if it did nothing
      * @param look in: name. Out: format, strategy, owner or NULL, token, lease, what is left of it. Writes nothing
      * @param release frees the name if it is this owner's. In: name, owner. Out: 1 if the claim was live, 0 if it had ended
@@ -107,7 +122,7 @@ interface Dialect {
      * @param clamp brings the end of this owner's claim back to one lease from now, if it lies further ahead. In: name,
      *     owner. Out: one row if it did
      */
-    record Statements(String acquire, String look, String release, String adopt, String clamp) {}
+    record Statements(String acquire, String look, String release, String adopt, String clamp, Pruning pruning) {}
 
     /** The parameters of {@link Statements#acquire}, in its order: of name, owner and lease. */
     default Object[] acquireParameters(String name, String owner, long lease) {
@@ -117,6 +132,31 @@ interface Dialect {
     /** {@link Statements#acquire} for a name that is probably free: it need not mind waiting for somebody who has it. */
     default String acquireAtOnce() {
         return statements().acquire();
+    }
+
+    /** Runs a variant of {@link Statements#acquire}, and returns the token if the owner has the row. */
+    default @Nullable Long acquire(Connected db, String sql, String name, String owner, long lease)
+            throws SQLException {
+        // Tokens are positive: 0 stands for NULL.
+        List<Long> tokens = db.change(sql, r -> r.getLong(1), acquireParameters(name, owner, lease));
+        return tokens.isEmpty() || tokens.get(0) == 0 ? null : tokens.get(0);
+    }
+
+    /** {@link Statements#adopt}; the token if the heir has the row. */
+    default @Nullable Long adopt(Connected db, String name, Grant held, String heir, long lease) throws SQLException {
+        List<Long> tokens =
+                db.change(statements().adopt(), r -> r.getLong(1), name, held.owner(), held.token(), heir, lease);
+        return tokens.isEmpty() ? null : tokens.get(0);
+    }
+
+    /** {@link Statements#clamp}. */
+    default void clamp(Connected db, String name, String owner) throws SQLException {
+        db.change(statements().clamp(), r -> true, name, owner);
+    }
+
+    /** Runs {@link #renew(List)}. */
+    default <T> List<T> renew(Connected db, List<Grant> grants, Connected.Reader<T> reader) throws SQLException {
+        return db.query(renew(grants), reader);
     }
 
     /** {@link Statements#release}; true if the claim was live. */

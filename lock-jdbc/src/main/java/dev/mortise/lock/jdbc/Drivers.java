@@ -1,20 +1,15 @@
 package dev.mortise.lock.jdbc;
 
+import java.sql.Connection;
 import java.sql.Driver;
-import java.sql.DriverPropertyInfo;
 import java.sql.SQLException;
-import java.util.Arrays;
 import java.util.Iterator;
-import java.util.LinkedHashMap;
-import java.util.Locale;
-import java.util.Map;
-import java.util.Properties;
 import java.util.ServiceConfigurationError;
 import java.util.ServiceLoader;
-import java.util.TreeMap;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
-/** Finds JDBC drivers, and what they know of. */
+/** Finds JDBC drivers, and reaches their own connections. */
 final class Drivers {
     private Drivers() {}
 
@@ -52,35 +47,27 @@ final class Drivers {
                 broken);
     }
 
-    /**
-     * The options behind the ? of a URL, as they are written there. Refuses what the driver does not know, and what has no
-     * value, because drivers take the first for something else or drop it in silence, and show the URL, which may have a
-     * secret, at the second.
-     */
-    static Map<String, String> options(Driver driver, String url, String query) throws SQLException {
-        Map<String, String> known = new TreeMap<>();
-        Arrays.stream(driver.getPropertyInfo(url, new Properties()))
-                .map((DriverPropertyInfo info) -> info.name)
-                .forEach(name -> known.put(name.toLowerCase(Locale.ROOT), name));
-        Map<String, String> options = new LinkedHashMap<>();
-        for (String option : query.split("&", -1)) {
-            String[] parts = option.split("=", 2);
-            String written = parts[0].trim();
-            if (option.isBlank()) {
-                continue;
-            }
-            String name = known.get(written.toLowerCase(Locale.ROOT));
-            if (name == null) {
-                // It may be the rest of a password that has an & in it.
-                String shown = query.matches("(?is).*(pass|pwd|secret|@).*") ? "an option" : "option '" + written + "'";
-                throw new IllegalArgumentException(shown + " in the JDBC URL is not known to the driver, which knows "
-                        + known.values().stream().collect(Collectors.joining(", ")));
-            }
-            if (parts.length < 2 || parts[1].isBlank()) {
-                throw new IllegalArgumentException("option '" + name + "' in the JDBC URL has no value");
-            }
-            options.put(name, parts[1]);
+    /** The driver's own connection behind any wrappers, or null. Drivers are known only at run time, so by name. */
+    static @Nullable Object unwrap(Connection connection, String type) {
+        try {
+            return connection.unwrap(Class.forName(type, false, Drivers.class.getClassLoader()));
+        } catch (ClassNotFoundException | SQLException e) {
+            return null;
         }
-        return options;
+    }
+
+    /** Calls a method of the driver's public API that takes only ints. Returns null if this is another driver. */
+    static @Nullable Object call(Connection connection, String type, String method, Integer... arguments) {
+        Object own = unwrap(connection, type);
+        Class<?>[] types = Stream.of(arguments).map(any -> int.class).toArray(Class<?>[]::new);
+        try {
+            return own == null
+                    ? null
+                    : Class.forName(type, false, Drivers.class.getClassLoader())
+                            .getMethod(method, types)
+                            .invoke(own, (Object[]) arguments);
+        } catch (ReflectiveOperationException e) {
+            return null;
+        }
     }
 }

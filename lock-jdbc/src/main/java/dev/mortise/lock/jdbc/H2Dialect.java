@@ -33,7 +33,7 @@ final class H2Dialect extends ServerDialect {
     static final Guarantees GUARANTEES =
             Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    private static final String OURS = "l.format = " + FORMAT + " AND l.strategy = '" + TABLE + "'";
+    private static final String OURS = Dialect.isLockRow("l.");
 
     /** Rounded down. */
     private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
@@ -56,20 +56,22 @@ final class H2Dialect extends ServerDialect {
     private final String renew;
 
     /** In this schema; null for the default one, by whatever name. */
-    H2Dialect(ServerDialect.Source source, @Nullable String schema) {
-        super(source, TABLE);
+    H2Dialect(ServerDialect.Source source, @Nullable String schema, LockTable lockTable) {
+        super(source, lockTable, TABLE);
         if (schema != null && (schema.isEmpty() || schema.length() > 256)) {
             throw new IllegalArgumentException("schema must be a name of 1 to 256 characters");
         }
+        // Backticks allow a reserved word, and leave the case to the database.
+        String name = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
         // Names without quotes, in upper or lower case as the database has it.
-        table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + ".mortise_lock";
+        table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + "." + name;
         String acquire = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
                 + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
                 + " CAST(? AS VARCHAR(128)) AS o, CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
                 + " WHEN MATCHED AND " + OURS + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = q.o)"
                 + " THEN UPDATE SET token = CASE WHEN l.owner = q.o AND l.until_ms > " + NOW + " THEN l.token"
                 + " ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
-                + " owner = q.o, lease_ms = q.ms, until_ms = " + until("q.ms")
+                + " strategy = '" + TABLE + "', owner = q.o, lease_ms = q.ms, until_ms = " + until("q.ms")
                 + " WHEN NOT MATCHED THEN INSERT (name, format, strategy, token, owner, lease_ms, until_ms)"
                 + " VALUES (q.n, " + FORMAT + ", '" + TABLE + "', " + MICROS + ", q.o, q.ms, " + until("q.ms") + "))";
         String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
@@ -92,7 +94,7 @@ final class H2Dialect extends ServerDialect {
                 + " owner = q.heir, lease_ms = q.ms, until_ms = " + until("q.ms") + ")";
         String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
                 + " WHERE l.name = ? AND l.owner = ? AND " + OURS + " AND l.until_ms > " + until("l.lease_ms") + ")";
-        statements = new Statements(acquire, look, release, adopt, clamp);
+        statements = new Statements(acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"));
     }
 
     @Override
@@ -116,8 +118,7 @@ final class H2Dialect extends ServerDialect {
     @Override
     public Session open(boolean again, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
-        H2Session session =
-                session(source.own() ? source.connect(nanos) : shielded(nanos, () -> source.connect(nanos)));
+        H2Session session = session(source.connect(nanos));
         boolean kept = false;
         try {
             session.left = Math.max(1, end - System.nanoTime());
@@ -201,8 +202,7 @@ final class H2Dialect extends ServerDialect {
 
     private void create(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement()) {
-            statement.execute(Dialect.ddl(DDL, "mortise_lock")
-                    .replace("CREATE TABLE IF NOT EXISTS mortise_lock", "CREATE TABLE IF NOT EXISTS " + table));
+            statement.execute(lockTable.ddl(DDL, table));
         } catch (SQLException e) {
             throw e.getErrorCode() == NO_RIGHT
                     ? new Refusal(

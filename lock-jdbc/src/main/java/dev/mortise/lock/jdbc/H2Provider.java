@@ -43,7 +43,7 @@ public final class H2Provider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SCHEMA, USER, PASSWORD);
+        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, USER, PASSWORD);
     }
 
     @Override
@@ -52,7 +52,9 @@ public final class H2Provider implements BackendProvider {
             throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + SCHEME + " is");
         }
         String schema = uri.get(SCHEMA);
-        return TableBackend.open(new H2Dialect(new Url(uri), schema.isEmpty() ? null : schema), context);
+        return TableBackend.open(
+                new H2Dialect(new Url(uri, context.callTimeout()), schema.isEmpty() ? null : schema, LockTable.of(uri)),
+                context);
     }
 
     /** Connections of our own. */
@@ -64,7 +66,7 @@ public final class H2Provider implements BackendProvider {
         /** An open connection keeps other processes from a database in a file. */
         private final Connector connector = new Connector(Duration.ZERO);
 
-        Url(StoreUri uri) {
+        Url(StoreUri uri, Duration callTimeout) {
             store = uri.toString();
             String form = "jdbc:h2:tcp://host/database?option=value;SETTING=value";
             UriText checked = JdbcUrls.checked(uri, form);
@@ -86,6 +88,11 @@ public final class H2Provider implements BackendProvider {
                 throw new IllegalArgumentException(
                         "AUTO_SERVER makes a client the server of the others, whose locks are"
                                 + " lost with it: start an H2 server, and use jdbc:h2:tcp://host/database");
+            }
+            if (upper.matches("(?s)JDBC:H2:(TCP|SSL):.*") && !upper.contains("NETWORK_TIMEOUT")) {
+                // H2 ignores setNetworkTimeout, so a dropped connection would keep its place in the pool for good.
+                properties.setProperty(
+                        "NETWORK_TIMEOUT", String.valueOf(Math.min(Integer.MAX_VALUE, 1000 + callTimeout.toMillis())));
             }
             uri.user().ifPresent(user -> once(upper, "USER", user));
             uri.password().ifPresent(password -> once(upper, "PASSWORD", password));

@@ -33,7 +33,7 @@ import java.util.Objects;
  * it, does the same harm.
  *
  * <p>Keeps no state, and may be used by any thread; a connection is used by the calling thread only, within the call.
- * Works with SQLite, PostgreSQL, MariaDB and H2.
+ * Works with SQLite, PostgreSQL, MariaDB, MySQL and H2.
  */
 public final class JdbcFence {
 
@@ -58,10 +58,10 @@ public final class JdbcFence {
      * and SERIALIZABLE it fails with a serialization failure ({@code 40001}) when it had to wait for another transaction:
      * roll back, and run the transaction again, check included.
      *
-     * <p>On MariaDB and H2 the table is to be made before as well, by that statement of the shipped {@code mariadb.sql} or
-     * {@code h2.sql}: to make a table would commit the caller's transaction. The check locks the resource's row for the rest
+     * <p>On MariaDB, MySQL and H2 the table is to be made before as well, by that statement of the database's shipped
+     * {@code .sql} file: to make a table would commit the caller's transaction. The check locks the resource's row for the rest
      * of the transaction; how long it waits for that is the caller's {@code innodb_lock_wait_timeout} or {@code
-     * LOCK_TIMEOUT}. Begin with the check: under REPEATABLE READ, MariaDB's default, what is read later is as of the first
+     * LOCK_TIMEOUT}. Begin with the check: under REPEATABLE READ, the default of MariaDB and MySQL, what is read later is as of the first
      * plain read, and so after the check.
      *
      * @param transaction the caller's connection, with auto-commit off; neither committed nor closed here
@@ -99,13 +99,23 @@ public final class JdbcFence {
                 passed = raise(transaction, MariaDbDialect.RAISE, name, token);
                 newest = MariaDbDialect.NEWEST;
             }
+            case "MySQL" -> {
+                try (PreparedStatement statement = transaction.prepareStatement(MySqlDialect.RAISE_FENCE)) {
+                    statement.setString(1, name);
+                    statement.setLong(2, token);
+                    statement.setLong(3, token);
+                    statement.executeUpdate();
+                }
+                newest = MariaDbDialect.NEWEST;
+                passed = newest(transaction, newest, name) == token;
+            }
             case "H2" -> {
                 passed = raiseTwice(transaction, name, token);
                 newest = H2Dialect.NEWEST;
             }
             default ->
                 throw new SQLFeatureNotSupportedException(
-                        "JdbcFence works with SQLite, PostgreSQL, MariaDB and H2, not with " + database);
+                        "JdbcFence works with SQLite, PostgreSQL, MariaDB, MySQL and H2, not with " + database);
         }
         if (!passed) {
             throw new StaleTokenException(resource, name, token, newest(transaction, newest, name));

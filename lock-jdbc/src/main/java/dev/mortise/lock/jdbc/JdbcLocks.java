@@ -1,17 +1,24 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.BackendProvider;
+import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
-import java.sql.Connection;
-import java.sql.SQLException;
+import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.spi.Providers;
+import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import javax.sql.DataSource;
-import org.jspecify.annotations.Nullable;
 
 /**
- * Locks over the application's own {@link DataSource}.
+ * Locks over the application's own {@link DataSource}, and the upkeep of the lock table.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(JdbcLocks.table(dataSource)).build();
@@ -21,93 +28,151 @@ public final class JdbcLocks {
     /** The longest that a client gives a call by itself. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
+    private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, CALL_TIMEOUT);
+    private static final String SCHEMA = "schema";
+    private static final List<String> OPTIONS = List.of(SCHEMA, LockTable.NAME.name(), LockTable.CREATE.name());
+
+    /** No token is older. */
+    private static final Duration LONGEST_AGE = Duration.ofDays(365 * 200);
+
     private JdbcLocks() {}
 
     /**
      * Locks in the table {@code mortise_lock}, for the default lease of 30 seconds or longer ones: of the schema {@code
-     * public} on PostgreSQL and H2, of the connections' own database on MariaDB.
+     * public} on PostgreSQL and H2, of the connections' own database on MariaDB and MySQL.
      *
-     * @see #table(DataSource, String, BackendContext)
+     * @see #table(DataSource, Map, BackendContext)
      */
     public static LockBackend table(DataSource dataSource) {
-        return open(dataSource, null, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return table(dataSource, Map.of());
     }
 
     /**
-     * Locks in the table {@code mortise_lock} of this schema of a PostgreSQL, MariaDB or H2 database. Connects at once.
+     * The same with options.
      *
-     * <p>Each call borrows a connection for one statement, in auto-commit, and gives it back as it was: auto-commit,
-     * isolation, read-only and network timeout. Neither waiting nor holding a lock keeps a connection. At most eight are
-     * borrowed at once. The caller's transactions have no part in it: a connection that comes with a transaction open, as
-     * from a data source that binds connections to the caller's transaction, is refused.
-     *
-     * <p>How long the data source itself lets a call wait for a connection is up to it, and beyond the call timeout: set
-     * its limit (in HikariCP {@code connectionTimeout}) below that, and let it be large enough, because work under a lock
-     * that waits for a connection of the same pool cannot renew. Where the connections' isolation is another than READ
-     * COMMITTED, as MariaDB's is by default, each call costs up to three statements more, which change it and change it
-     * back; on MariaDB and H2 one more, which asks whether a transaction is open.
-     *
-     * @param dataSource connections to the database; stays the caller's, and is not closed
-     * @param schema the schema of the table (on MariaDB the database), the same for all who shall exclude each other
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
-     * @throws dev.mortise.lock.LockStoreException if the database cannot be used; says what to do
+     * @see #table(DataSource, Map, BackendContext)
      */
-    public static LockBackend table(DataSource dataSource, String schema, BackendContext context) {
-        return open(dataSource, Objects.requireNonNull(schema, "schema"), context);
+    public static LockBackend table(DataSource dataSource, Map<String, String> options) {
+        return table(dataSource, options, CONTEXT);
     }
 
-    private static LockBackend open(DataSource dataSource, @Nullable String schema, BackendContext context) {
-        Objects.requireNonNull(dataSource, "dataSource");
-        String product;
-        try (Connection connection = dataSource.getConnection()) {
-            product = connection.getMetaData().getDatabaseProductName();
-        } catch (SQLException e) {
-            throw new LockStoreException(
-                    "a database by the application's DataSource",
-                    "open: " + e.getMessage(),
-                    "check that the database runs, and that the DataSource gives connections",
-                    false,
-                    e);
+    /**
+     * Locks in the table {@code mortise_lock} of this schema.
+     *
+     * @see #table(DataSource, Map, BackendContext)
+     */
+    public static LockBackend table(DataSource dataSource, String schema, BackendContext context) {
+        return table(dataSource, Map.of(SCHEMA, Objects.requireNonNull(schema, "schema")), context);
+    }
+
+    /**
+     * Locks in a table of a PostgreSQL, MariaDB, MySQL or H2 database. Connects at once.
+     *
+     * <p>Each call borrows a connection, runs its statement in auto-commit, and gives the connection back with the settings
+     * that it had. Neither waiting nor holding a lock keeps a connection. Leave room in the pool: if the work under a lock
+     * takes all connections, the lease cannot be renewed.
+     *
+     * <p>Connections are borrowed on Mortise's own threads, within the call timeout. The DataSource therefore sees neither
+     * the caller's transaction nor its tenant, and a routing DataSource uses its default target. If it gives all threads one
+     * connection, calls fail while a transaction is open in it, and the application must not use it during a call or a
+     * renewal.
+     *
+     * @param dataSource connections to the database; stays the caller's, and is not closed
+     * @param options {@code schema} (on MariaDB and MySQL the database), {@code table} and {@code create-table}
+     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
+     * @throws IllegalArgumentException if an option is unknown or malformed
+     * @throws dev.mortise.lock.LockStoreException if the database cannot be used; says what to do
+     */
+    public static LockBackend table(DataSource dataSource, Map<String, String> options, BackendContext context) {
+        return open(dataSource, options, context);
+    }
+
+    /**
+     * Deletes the rows of names that are free and were last acquired at least this long ago. It is safe while clients run,
+     * and needs the DELETE right. Tokens still grow, unless the database's clock is later set back by more than this time.
+     * An interrupt ends it early, and stays set.
+     *
+     * @param options as for {@link #table(DataSource, Map, BackendContext)}
+     * @param unusedFor at least a second; a day is a safe choice
+     * @return how many rows were deleted
+     * @throws IllegalArgumentException if an argument is malformed
+     * @throws dev.mortise.lock.LockStoreException if the database cannot be used; some rows may have been deleted
+     */
+    public static long prune(DataSource dataSource, Map<String, String> options, Duration unusedFor) {
+        Duration age = age(unusedFor);
+        try (TableBackend backend = open(dataSource, withoutCreating(options), CONTEXT)) {
+            return backend.prune(age);
         }
-        Borrowed source = new Borrowed(dataSource, product);
+    }
+
+    /**
+     * The same for the URL and options that the clients connect with, of any database and either strategy.
+     *
+     * @see #prune(DataSource, Map, Duration)
+     */
+    public static long prune(String url, Map<String, String> options, Duration unusedFor) {
+        Duration age = age(unusedFor);
+        StoreAddress address = new StoreAddress(url, options, Providers.find());
+        StoreUri given = address.withSecrets();
+        BackendProvider provider = address.providers().of(given.scheme());
+        if (!provider.getClass().getPackage().equals(JdbcLocks.class.getPackage())) {
+            throw new IllegalArgumentException(
+                    "only a database has rows to prune; " + given.scheme() + " needs no pruning");
+        }
+        Map<String, String> all = withoutCreating(given.options());
+        all.remove(ServerOptions.SESSIONS.name());
+        all.put(ServerOptions.STRATEGY.name(), Dialect.TABLE);
+        given.user().ifPresent(user -> all.put("user", user));
+        given.password().ifPresent(password -> all.put("password", password));
+        BackendContext context = BackendContext.of(System::nanoTime, given.get(ClientOptions.CALL_TIMEOUT));
+        try (LockBackend backend =
+                address.providers().open(StoreUri.parse(given.verbatim(), all), ClientOptions.ALL, context)) {
+            return ((TableBackend) backend).prune(age);
+        }
+    }
+
+    private static Map<String, String> withoutCreating(Map<String, String> options) {
+        Map<String, String> all = new TreeMap<>(options);
+        all.put(LockTable.CREATE.name(), "false");
+        return all;
+    }
+
+    private static Duration age(Duration unusedFor) {
+        if (unusedFor.compareTo(Duration.ofSeconds(1)) < 0) {
+            throw new IllegalArgumentException("rows must be unused for at least a second to be pruned: " + unusedFor);
+        }
+        return unusedFor.compareTo(LONGEST_AGE) > 0 ? LONGEST_AGE : unusedFor;
+    }
+
+    private static TableBackend open(DataSource dataSource, Map<String, String> options, BackendContext context) {
+        for (String name : options.keySet()) {
+            if (!OPTIONS.contains(name)) {
+                throw new IllegalArgumentException(
+                        "unknown option " + Claim.printable(name) + "; known: " + String.join(", ", OPTIONS));
+            }
+        }
+        String schema = options.get(SCHEMA);
+        LockTable table = new LockTable(value(LockTable.NAME, options), value(LockTable.CREATE, options));
+        ApplicationSource source = new ApplicationSource(dataSource, context.callTimeout());
         return TableBackend.open(
-                switch (product) {
-                    case "PostgreSQL" -> new PostgresDialect(source, Objects.requireNonNullElse(schema, "public"));
-                    case "MariaDB" -> new MariaDbDialect(source, schema);
-                    case "H2" -> new H2Dialect(source, schema);
+                switch (source.product()) {
+                    case "PostgreSQL" ->
+                        new PostgresDialect(source, Objects.requireNonNullElse(schema, "public"), table);
+                    case "MariaDB" -> new MariaDbDialect(source, schema, table);
+                    case "MySQL" -> new MySqlDialect(source, schema, table);
+                    case "H2" -> new H2Dialect(source, schema, table);
                     default ->
                         throw new LockStoreException(
                                 source.store(),
-                                "open: locks are not kept in " + product,
-                                "give a DataSource of PostgreSQL, MariaDB (by its own driver) or H2",
+                                "open: locks are not kept in " + source.product(),
+                                "give a DataSource of PostgreSQL, MariaDB, MySQL or H2",
                                 false,
                                 null);
                 },
                 context);
     }
 
-    private static final class Borrowed implements ServerDialect.Source {
-        private final DataSource dataSource;
-        private final String product;
-
-        Borrowed(DataSource dataSource, String product) {
-            this.dataSource = dataSource;
-            this.product = product;
-        }
-
-        @Override
-        public String store() {
-            return product + " by the application's DataSource";
-        }
-
-        @Override
-        public boolean own() {
-            return false;
-        }
-
-        @Override
-        public Connection connect(long nanos) throws SQLException {
-            return dataSource.getConnection();
-        }
+    private static <T> T value(Option<T> option, Map<String, String> options) {
+        return option.parse(options.getOrDefault(option.name(), option.fallback()));
     }
 }

@@ -29,7 +29,7 @@ public final class JdbcProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY);
+        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE);
     }
 
     @Override

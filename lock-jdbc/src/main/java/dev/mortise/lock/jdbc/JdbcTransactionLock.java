@@ -46,11 +46,11 @@ import java.util.concurrent.TimeUnit;
  * <ul>
  *   <li>PostgreSQL and H2: under READ COMMITTED only. Under REPEATABLE READ and SERIALIZABLE the very statement that waits
  *       for the lock would take the snapshot, before it waits.
- *   <li>MariaDB: under REPEATABLE READ, which is its default, the lock must be the first statement of the transaction;
+ *   <li>MariaDB and MySQL: under REPEATABLE READ, their default, the lock must be the first statement of the transaction;
  *       so one lock a transaction. Under READ COMMITTED and SERIALIZABLE it may come later, and there may be several.
  * </ul>
  *
- * <p><b>Statements that commit.</b> On MariaDB and H2 a statement that changes the schema ({@code CREATE TABLE}) commits the
+ * <p><b>Statements that commit.</b> On MariaDB, MySQL and H2 a statement that changes the schema ({@code CREATE TABLE}) commits the
  * transaction, and so ends the lock: keep the lock's transaction open on one connection, and run such statements on
  * another. On PostgreSQL they are part of the transaction, as they should be.
  *
@@ -59,8 +59,8 @@ import java.util.concurrent.TimeUnit;
  *
  * <p><b>Databases.</b> PostgreSQL, 14 and later: an advisory lock of the transaction; no table, no right and no write is
  * needed, and a name is one lock for the whole database, whatever the schema. It may be behind a proxy that pools
- * transactions. MariaDB, 10.6 and later, and H2, 2.2.220 and later: the name's row in the table {@code mortise_transaction_lock}, which is to
- * be made before by its statement in the shipped {@code mariadb.sql} or {@code h2.sql}, because to make it here would
+ * transactions. MariaDB, 10.6 and later, MySQL, and H2, 2.2.220 and later: the name's row in the table {@code mortise_transaction_lock}, which is to
+ * be made before by its statement in the shipped {@code mariadb.sql}, {@code mysql.sql} or {@code h2.sql}, because to make it here would
  * commit the transaction. The table is found as the tables that the transaction changes are. A row is made on first use,
  * inside this transaction, without a race. Replicas and Galera clusters, which would both lock what others do not see,
  * are refused. SQLite has this lock already: begin the transaction by {@code BEGIN IMMEDIATE}.
@@ -73,7 +73,7 @@ import java.util.concurrent.TimeUnit;
  * <p>Keeps no state, and may be used by any thread; a connection is used by the calling thread only, within the call.
  */
 public final class JdbcTransactionLock {
-    private static final String TABLE = "mortise_transaction_lock";
+    static final String TABLE = "mortise_transaction_lock";
 
     /** As good as without an end, and still to be added to a reading of the clock. */
     private static final long FOREVER = Long.MAX_VALUE / 2;
@@ -82,7 +82,7 @@ public final class JdbcTransactionLock {
      * How long a statement may wait inside of the database, so that an interrupt is noticed. Whoever comes back stands at
      * the end of the queue, so not shorter.
      */
-    private static final long SLICE = TimeUnit.SECONDS.toNanos(2);
+    static final long SLICE = TimeUnit.SECONDS.toNanos(2);
 
     /** A lock for transactions of any database that is served. */
     public JdbcTransactionLock() {}
@@ -127,7 +127,8 @@ public final class JdbcTransactionLock {
         String database = transaction.getMetaData().getDatabaseProductName();
         return switch (database) {
             case "PostgreSQL" -> postgres(transaction, name, end);
-            case "MariaDB" -> mariaDb(transaction, StoredLayout.encode(name), end);
+            case "MariaDB", "MySQL" ->
+                new InnoDbTransactionLock(transaction, StoredLayout.encode(name), end).tryAcquire();
             case "H2" -> h2(transaction, StoredLayout.encode(name), end);
             case "SQLite" ->
                 throw new SQLFeatureNotSupportedException(
@@ -135,7 +136,7 @@ public final class JdbcTransactionLock {
                                 + " all writers: begin the transaction by BEGIN IMMEDIATE, and wait by PRAGMA busy_timeout");
             default ->
                 throw new SQLFeatureNotSupportedException(
-                        "JdbcTransactionLock works with PostgreSQL, MariaDB and H2, not with " + database);
+                        "JdbcTransactionLock works with PostgreSQL, MariaDB, MySQL and H2, not with " + database);
         };
     }
 
@@ -151,11 +152,11 @@ public final class JdbcTransactionLock {
         }
     }
 
-    private static long left(long end) {
+    static long left(long end) {
         return end - System.nanoTime();
     }
 
-    private static void pause(long end) throws InterruptedException {
+    static void pause(long end) throws InterruptedException {
         long millis = ThreadLocalRandom.current().nextInt(5, 20);
         TimeUnit.NANOSECONDS.sleep(Math.min(TimeUnit.MILLISECONDS.toNanos(millis), left(end)));
     }
@@ -171,7 +172,7 @@ public final class JdbcTransactionLock {
         }
     }
 
-    private static void execute(Connection transaction, String sql) throws SQLException {
+    static void execute(Connection transaction, String sql) throws SQLException {
         try (Statement statement = transaction.createStatement()) {
             statement.execute(sql);
         }
@@ -286,109 +287,6 @@ public final class JdbcTransactionLock {
         }
     }
 
-    // ---- MariaDB -------------------------------------------------------------------------------------------------
-
-    private static final int MARIADB_DEADLOCK = 1213;
-    private static final int MARIADB_LOCK_TIMEOUT = 1205;
-    private static final int MARIADB_NO_TABLE = 1146;
-    private static final int MARIADB_NO_VARIABLE = 1193;
-
-    private static final String MARIADB_STATE = "SELECT @@in_transaction, @@tx_isolation, @@innodb_rollback_on_timeout";
-
-    /**
-     * Makes the row, or locks it, in one: SELECT … FOR UPDATE of a row that is not there locks the gap, so that two who do
-     * that and then make it wait for each other; INSERT IGNORE takes a shared lock at first, with the same end. Writes
-     * nothing if the row is there. The settings are for this statement, and are whole seconds.
-     */
-    private static String mariaDbLock(long seconds) {
-        return "SET STATEMENT innodb_lock_wait_timeout = " + seconds + ", lock_wait_timeout = " + seconds
-                + ", max_statement_time = 0 FOR INSERT INTO " + TABLE
-                + " (name) VALUES (?) ON DUPLICATE KEY UPDATE name = name";
-    }
-
-    private static boolean mariaDb(Connection transaction, String name, long end)
-            throws SQLException, InterruptedException {
-        boolean first = mariaDbIsFirst(transaction);
-        while (true) {
-            long seconds = Math.max(0, TimeUnit.NANOSECONDS.toSeconds(Math.min(left(end), SLICE)));
-            boolean waited = seconds > 0;
-            try (PreparedStatement statement = transaction.prepareStatement(mariaDbLock(seconds))) {
-                statement.setString(1, name);
-                statement.executeUpdate();
-                return true;
-            } catch (SQLException e) {
-                // When who made the row rolls back, others who wait for it can deadlock once. The server then has
-                // rolled
-                // back one of their transactions, in which there was nothing yet.
-                boolean deadlock = first && e.getErrorCode() == MARIADB_DEADLOCK;
-                if (e.getErrorCode() != MARIADB_LOCK_TIMEOUT && !deadlock) {
-                    throw explained(e, e.getErrorCode() == MARIADB_NO_TABLE, "mariadb.sql");
-                }
-                waited &= !deadlock;
-            }
-            try {
-                if (left(end) <= 0) {
-                    undoNothing(transaction, first);
-                    return false;
-                }
-                if (Thread.interrupted()) {
-                    throw new InterruptedException();
-                }
-                if (!waited) {
-                    pause(end);
-                }
-            } catch (InterruptedException e) {
-                undoNothing(transaction, first);
-                throw e;
-            }
-        }
-    }
-
-    /** So that there is no transaction, as before, and the next try is the first statement again. */
-    private static void undoNothing(Connection transaction, boolean first) throws SQLException {
-        if (first) {
-            execute(transaction, "ROLLBACK");
-        }
-    }
-
-    /** Whether nothing was done in this transaction. */
-    private static boolean mariaDbIsFirst(Connection transaction) throws SQLException {
-        try (Statement statement = transaction.createStatement();
-                ResultSet row = mariaDbState(statement)) {
-            row.next();
-            boolean first = !row.getBoolean(1);
-            if (row.getMetaData().getColumnCount() > 3 && row.getBoolean(4)) {
-                throw new SQLFeatureNotSupportedException(
-                        "this server is a node of a Galera cluster, on which a row lock"
-                                + " excludes nobody at the other nodes; use a lease in another store");
-            }
-            if (!first && row.getString(2).equals("REPEATABLE-READ")) {
-                throw new IllegalStateException(
-                        "the isolation is REPEATABLE READ and the transaction has begun: what is"
-                                + " read after the lock could be from before it; take the lock as the first statement, or call"
-                                + " setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the transaction");
-            }
-            if (!first && row.getBoolean(3)) {
-                throw new IllegalStateException(
-                        "the transaction has begun, and with innodb_rollback_on_timeout a try that"
-                                + " fails would undo it: take the lock as the first statement");
-            }
-            return first;
-        }
-    }
-
-    private static ResultSet mariaDbState(Statement statement) throws SQLException {
-        try {
-            return statement.executeQuery(MARIADB_STATE + ", @@wsrep_on");
-        } catch (SQLException e) {
-            if (e.getErrorCode() != MARIADB_NO_VARIABLE) {
-                throw e;
-            }
-            // Built without Galera.
-            return statement.executeQuery(MARIADB_STATE);
-        }
-    }
-
     // ---- H2 ------------------------------------------------------------------------------------------------------
 
     private static final int H2_DUPLICATE = 23505;
@@ -482,7 +380,7 @@ public final class JdbcTransactionLock {
         }
     }
 
-    private static SQLException explained(SQLException e, boolean noTable, String ddl) {
+    static SQLException explained(SQLException e, boolean noTable, String ddl) {
         return noTable
                 ? new SQLException(
                         "the table " + TABLE + " is not there: run its statement CREATE TABLE of the shipped " + ddl

@@ -37,6 +37,18 @@ final class JdbcUrls {
                 authority.group(1) + String.join(",", hosts) + url.base().substring(authority.end()));
     }
 
+    static int countHosts(String url) {
+        Matcher authority = HOSTS.matcher(url);
+        return authority.find() ? authority.group(2).split(",", -1).length : 1;
+    }
+
+    /** The value of a driver's numeric option, or zero. */
+    static long number(String query, String option) {
+        Matcher value = Pattern.compile("(?i)(?:^|&) *" + option + " *= *(\\d{1,9}) *(?:&|$)")
+                .matcher(query);
+        return value.find() ? Long.parseLong(value.group(1)) : 0;
+    }
+
     /** Sets {@code user} or {@code password}, unless the URL gives another value. */
     static void setLogin(Properties properties, String name, @Nullable String value) {
         Object inUrl = value == null ? null : properties.setProperty(name, value);

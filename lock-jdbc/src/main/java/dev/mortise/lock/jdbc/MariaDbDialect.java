@@ -19,12 +19,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/**
- * MariaDB, whose server's clock is the database's clock.
- *
- * <p>It has no UPDATE … RETURNING (before 13), but INSERT … RETURNING. So what changes a row is written as an insert of that
- * very row: its SELECT locks the row by its key and judges it, once, and the insert then meets it and updates it.
- */
+/** MariaDB, whose server's clock is the database's clock. {@link MySqlDialect} overrides what differs there. */
 class MariaDbDialect extends ServerDialect {
     static final String DDL = "mariadb.sql";
 
@@ -39,18 +34,9 @@ class MariaDbDialect extends ServerDialect {
     static final Guarantees NOT_DURABLE =
             Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
+    static final String DRIVER_TYPE = "org.mariadb.jdbc.Connection";
+
     private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
-
-    /**
-     * Microseconds since 1970. Not NOW(), which is the time of the statement's start, before it waited for a row, and which a
-     * session can set. Not UNIX_TIMESTAMP, which ends in 2038 before 11.5. The statement's time zone is UTC.
-     */
-    private static final String MICROS = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', SYSDATE(6))";
-
-    /** Rounded down. */
-    private static final String NOW = "(" + MICROS + " DIV 1000)";
-
-    private static final String COLUMNS = " (name, format, strategy, token, owner, lease_ms, until_ms)";
 
     /** Between the statements of a request. */
     static final String NEXT = ";\n";
@@ -69,40 +55,32 @@ class MariaDbDialect extends ServerDialect {
     /** The longest wait for a lock, in milliseconds. */
     private static final long LOCK_WAIT = 1000;
 
-    private static String until(String lease) {
-        return NOW + " + " + lease + " + 1";
-    }
-
-    /** A parameter that is compared as the columns are, not by the connection's collation. */
-    private static String ascii(String value) {
-        return "CONVERT(" + value + " USING ascii) COLLATE ascii_bin";
-    }
-
     private final Guarantees whenDurable;
     private final Guarantees whenNot;
 
     /** The database of the table; null for the one that the first connection has. Always the same from then on. */
     private volatile @Nullable String database;
 
-    private volatile @Nullable Texts texts;
+    private volatile @Nullable MariaDbSql texts;
     private volatile boolean durable = true;
 
     /** The variable that tells the isolation. */
     private volatile String isolation = "tx_isolation";
 
     /** The strategy {@code table}. */
-    MariaDbDialect(ServerDialect.Source source, @Nullable String database) {
-        this(source, database, TABLE, GUARANTEES, NOT_DURABLE);
+    MariaDbDialect(ServerDialect.Source source, @Nullable String database, LockTable lockTable) {
+        this(source, database, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
     /** Promises the one or the other, as the server has it. */
     MariaDbDialect(
             ServerDialect.Source source,
             @Nullable String database,
+            LockTable lockTable,
             String strategy,
             Guarantees whenDurable,
             Guarantees whenNot) {
-        super(source, strategy);
+        super(source, lockTable, strategy);
         this.whenDurable = whenDurable;
         this.whenNot = whenNot;
         this.database = database;
@@ -111,96 +89,12 @@ class MariaDbDialect extends ServerDialect {
         }
     }
 
-    static final class Texts {
-        private final String table;
-
-        /** Acquires without a look before, which keeps losers from the row and costs half as much as all else. */
-        final String acquireAtOnce;
-
-        /** Frees the name if it is this owner's and live. In: name, owner. */
-        final String releaseLive;
-
-        /** Acquires if this session has the key. In: name, owner, lease, lease, key, owner. */
-        final String take;
-
-        private final Statements statements;
-        final String renew;
-        final String ended;
-
-        Texts(String database, String strategy) {
-            table = quoted(database) + ".mortise_lock";
-            String ours = "l.format = " + FORMAT + " AND l.strategy = '" + strategy + "'";
-            String insert = "INSERT INTO " + table + COLUMNS;
-            String t = "mortise_lock.";
-
-            // Judged once, by the row as it is locked, into the sign of the token: the assignments run from left to
-            // right, see the values of those before them, and each would read the clock anew.
-            String judge = " ON DUPLICATE KEY UPDATE"
-                    + " token = IF(" + ours.replace("l.", t) + " AND (" + t + "owner IS NULL OR " + t
-                    + "owner = VALUES(owner) OR " + t + "until_ms <= " + NOW + "),"
-                    + " IF(" + t + "owner = VALUES(owner) AND " + t + "until_ms > " + NOW + ", " + t + "token,"
-                    + " GREATEST(" + t + "token + 1, " + MICROS + ")), -" + t + "token),"
-                    + " owner = IF(" + t + "token > 0, VALUES(owner), " + t + "owner),"
-                    + " lease_ms = IF(" + t + "token > 0, VALUES(lease_ms), " + t + "lease_ms),"
-                    + " until_ms = IF(" + t + "token > 0, " + until("VALUES(lease_ms)") + ", " + t + "until_ms),"
-                    + " token = ABS(" + t + "token)"
-                    + " RETURNING IF(owner = " + ascii("?") + ", token, NULL)";
-            String values = ascii("?") + ", " + FORMAT + ", '" + strategy + "', " + MICROS + ", " + ascii("?") + ", ?, "
-                    + until("?");
-            acquireAtOnce = insert + " VALUES (" + values + ")" + judge;
-            // Who would lose does not get as far as the row: locking it would wait for whoever has it locked.
-            String acquire = insert + " SELECT q.n, " + FORMAT + ", '" + strategy + "', " + MICROS + ", q.o, q.ms, "
-                    + until("q.same") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?")
-                    + " AS o, ? AS ms, ? AS same) q WHERE NOT EXISTS (SELECT 1 FROM " + table
-                    + " l WHERE l.name = q.n AND l.owner <> q.o AND l.until_ms > " + NOW + ")" + judge;
-            take = insert + " SELECT " + values + " FROM DUAL WHERE IS_USED_LOCK(?) = CONNECTION_ID()" + judge;
-            String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
-                    + " WHERE name = " + ascii("?");
-            String asked = "JSON_TABLE(?, '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
-                    + " t bigint PATH '$[2]')) a";
-            String match =
-                    "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + ours;
-            // A table of few rows would be read whole, each row locked for a moment, and skipped by whoever renews it
-            // just then.
-            String row = table + " l FORCE INDEX (PRIMARY)";
-            String same = " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, ";
-            renew = insert + same + until("l.lease_ms") + " FROM " + asked + " STRAIGHT_JOIN " + row + " ON "
-                    + match + " WHERE l.until_ms > " + NOW + " FOR UPDATE SKIP LOCKED"
-                    + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
-            // Not there any more under this owner and token, for anybody to see; or ended, and locked by nobody who may
-            // just be renewing it.
-            ended = "SELECT a.n, a.o, a.t, NULL FROM " + asked + " LEFT JOIN " + row + " ON " + match
-                    + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + asked + " STRAIGHT_JOIN "
-                    + row + " ON " + match + " WHERE l.until_ms <= " + NOW + " FOR UPDATE SKIP LOCKED)";
-            String mine = " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?")
-                    + " AND " + ours;
-            String release = insert + same + "l.until_ms" + mine + " FOR UPDATE"
-                    + " ON DUPLICATE KEY UPDATE owner = NULL RETURNING IF(until_ms > " + NOW + ", 1, 0)";
-            releaseLive = "UPDATE " + table + " l SET owner = NULL WHERE l.name = " + ascii("?") + " AND l.owner = "
-                    + ascii("?") + " AND " + ours + " AND l.until_ms > " + NOW;
-            String adopt = insert + " SELECT l.name, l.format, l.strategy,"
-                    + " IF(l.owner = q.heir, l.token, GREATEST(l.token + 1, " + MICROS + ")), q.heir, q.ms, "
-                    + until("q.ms") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?") + " AS held, ? AS t, "
-                    + ascii("?") + " AS heir, ? AS ms) q STRAIGHT_JOIN " + table + " l ON l.name = q.n WHERE " + ours
-                    + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir) AND l.until_ms > " + NOW
-                    + " FOR UPDATE ON DUPLICATE KEY UPDATE token = VALUES(token), owner = VALUES(owner),"
-                    + " lease_ms = VALUES(lease_ms), until_ms = VALUES(until_ms) RETURNING token";
-            String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
-                    + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
-            statements = new Statements(acquire, look, release, adopt, clamp);
-        }
-    }
-
     /** The database of the table, from the first connection on. */
     final String database() {
         return Objects.requireNonNull(database, "not open");
     }
 
-    private static String quoted(String name) {
-        return '`' + name.replace("`", "``") + '`';
-    }
-
-    final Texts texts() {
+    final MariaDbSql texts() {
         return Objects.requireNonNull(texts, "not open");
     }
 
@@ -212,17 +106,22 @@ class MariaDbDialect extends ServerDialect {
     // ---- Connections ---------------------------------------------------------------------------------------------
 
     @Override
-    final PlainSession session(Connection connection) {
+    PlainSession session(Connection connection) {
         return new MariaDbSession(connection);
     }
 
     @Override
-    final String product() {
+    String product() {
         return "MariaDB";
     }
 
-    @Override
-    final void probe(Connection connection, boolean again, long end) throws SQLException {
+    /** The resource with the DDL. */
+    String ddl() {
+        return DDL;
+    }
+
+    /** Reads the server's settings, by their names in upper case, and refuses a server that cannot keep locks. */
+    Map<String, String> checkServer(Connection connection, long end) throws SQLException {
         Map<String, String> is = new TreeMap<>();
         try (Statement statement = connection.createStatement();
                 ResultSet rows = statement.executeQuery(limited(
@@ -242,6 +141,12 @@ class MariaDbDialect extends ServerDialect {
             }
         }
         requireServer(is);
+        return is;
+    }
+
+    @Override
+    final void probe(Connection connection, boolean again, long end) throws SQLException {
+        Map<String, String> is = checkServer(connection, end);
         if (source.own()) {
             settle(connection, is);
         }
@@ -260,10 +165,11 @@ class MariaDbDialect extends ServerDialect {
                 throw new Refusal("no database is named", "name the one that is to have the table", null);
             }
             database = found;
-            texts = new Texts(found, strategy());
+            texts = new MariaDbSql(
+                    found, lockTable.name(), strategy(), product().equals("MySQL"));
         }
-        Texts sql = texts();
-        if (!usable(connection, sql, end)) {
+        MariaDbSql sql = texts();
+        if (!usable(connection, end)) {
             if (again) {
                 throw new Refusal(
                         "the table " + sql.table + " was dropped while it was in use",
@@ -275,7 +181,7 @@ class MariaDbDialect extends ServerDialect {
     }
 
     /** Whatever the server or the URL has the driver set, each statement commits by itself, under READ COMMITTED. */
-    private static void settle(Connection connection, Map<String, String> is) throws SQLException {
+    void settle(Connection connection, Map<String, String> is) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             statement.execute("SET SESSION " + SETTINGS);
             if (!on(is, "AUTOCOMMIT")) {
@@ -294,8 +200,13 @@ class MariaDbDialect extends ServerDialect {
         if (!version.contains("MariaDB")
                 || !numbers.matches()
                 || Integer.parseInt(numbers.group(1)) * 100 + Integer.parseInt(numbers.group(2)) < 1006) {
-            throw new Refusal("the server is " + version, "use MariaDB 10.6 or later", null);
+            throw new Refusal("the server is " + version, "use MariaDB 10.6 or later, or jdbc:mysql: for MySQL", null);
         }
+        requireSettings(is);
+    }
+
+    /** The checks that hold for MySQL too. */
+    static void requireSettings(Map<String, String> is) throws Refusal {
         if (on(is, "WSREP_ON")) {
             throw new Refusal(
                     "this server is a node of a Galera cluster, where each node has its own clock, session locks and"
@@ -318,7 +229,7 @@ class MariaDbDialect extends ServerDialect {
         if (on(is, "TX_READ_ONLY") || on(is, "TRANSACTION_READ_ONLY")) {
             throw new Refusal(
                     "transactions are read-only here",
-                    "SET GLOBAL tx_read_only = 0, or give a DataSource that may write",
+                    "set tx_read_only or transaction_read_only to 0, or give a DataSource that may write",
                     null);
         }
         if (is.containsKey("BEFORE") && is.get("BEFORE").equals(is.get("AFTER"))) {
@@ -364,13 +275,13 @@ class MariaDbDialect extends ServerDialect {
     }
 
     /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
-    private boolean usable(Connection connection, Texts sql, long end) throws SQLException {
+    private boolean usable(Connection connection, long end) throws SQLException {
         // No lock has this name: nothing is changed.
         try (PreparedStatement statement =
-                connection.prepareStatement(limited(sql.statements.release(), millis(end)))) {
+                connection.prepareStatement(limited(statements().release(), millis(end)))) {
             statement.setString(1, "");
             statement.setString(2, "");
-            statement.executeQuery().close();
+            statement.execute();
             return true;
         } catch (SQLException e) {
             if (e.getErrorCode() == 1146) {
@@ -380,24 +291,19 @@ class MariaDbDialect extends ServerDialect {
         }
     }
 
-    private void create(Connection connection, Texts sql, long end) throws SQLException {
+    private void create(Connection connection, MariaDbSql sql, long end) throws SQLException {
         try (Statement statement = connection.createStatement()) {
-            statement.execute(limited(
-                    Dialect.ddl(DDL, "mortise_lock")
-                            .replace(
-                                    "CREATE TABLE IF NOT EXISTS mortise_lock",
-                                    "CREATE TABLE IF NOT EXISTS " + sql.table),
-                    millis(end)));
+            statement.execute(limited(lockTable.ddl(ddl(), sql.table), millis(end)));
         } catch (SQLException e) {
             throw e.getErrorCode() == 1142 || e.getErrorCode() == 1044
                     ? new Refusal(
                             "its table " + sql.table + " is not there, and this user may not make it",
-                            "run the statement CREATE TABLE … mortise_lock of the shipped mariadb.sql there once, and"
+                            "run the statement CREATE TABLE … mortise_lock of the shipped " + ddl() + " there once, and"
                                     + " GRANT SELECT, INSERT, UPDATE ON " + sql.table + " to the user",
                             null)
                     : e;
         }
-        usable(connection, sql, end);
+        usable(connection, end);
     }
 
     /**
@@ -405,7 +311,7 @@ class MariaDbDialect extends ServerDialect {
      * its time zone; that it may answer all rows; how long it waits for rows and for the table, in whole seconds; and how long it may take at all. That
      * is a power of two, so that there are few statements.
      */
-    private static String limited(String sql, long millis) {
+    String limited(String sql, long millis) {
         long limit = Long.highestOneBit(Math.max(1, Math.min(millis, 3_600_000)));
         return SET + " " + SETTINGS + ", max_statement_time=" + limit / 1000 + "."
                 + String.format(Locale.ROOT, "%03d", limit % 1000) + " FOR " + sql;
@@ -413,6 +319,14 @@ class MariaDbDialect extends ServerDialect {
 
     private static long millis(long end) {
         return Math.max(1, (end - System.nanoTime()) / 2_000_000);
+    }
+
+    /** Rolls back a transaction that the pool began, and refuses one that may be the caller's. */
+    final void endPoolsTransaction(Connection connection, String driverType) throws SQLException {
+        if (connection.getAutoCommit() || !source.isExclusive(connection, driverType)) {
+            throw PlainSession.transactionOpen(null);
+        }
+        connection.rollback();
     }
 
     /** A connection, and how the application's own is given back as it was. */
@@ -440,7 +354,7 @@ class MariaDbDialect extends ServerDialect {
             StringBuilder all = new StringBuilder();
             for (String each : sql.split(NEXT, -1)) {
                 all.append(all.length() == 0 ? "" : NEXT)
-                        .append(each.startsWith(SET) ? each : MariaDbDialect.limited(each, millis));
+                        .append(each.startsWith(SET) ? each : MariaDbDialect.this.limited(each, millis));
             }
             return all.toString();
         }
@@ -451,7 +365,7 @@ class MariaDbDialect extends ServerDialect {
                     ResultSet row = statement.executeQuery("SELECT @@in_transaction, @@" + isolation)) {
                 row.next();
                 if (row.getInt(1) != 0) {
-                    throw transactionOpen(null);
+                    endPoolsTransaction(connection, DRIVER_TYPE);
                 }
                 isolated = switch (row.getString(2)) {
                     case "READ-UNCOMMITTED" -> Connection.TRANSACTION_READ_UNCOMMITTED;
@@ -546,8 +460,8 @@ class MariaDbDialect extends ServerDialect {
         if (e instanceof Refusal refusal) {
             return refusal.advice();
         }
-        Texts sql = texts;
-        String table = sql == null ? "mortise_lock" : sql.table;
+        MariaDbSql sql = texts;
+        String table = sql == null ? lockTable.name() : sql.table;
         return switch (e.getErrorCode()) {
             case 1205, 1213, 1020, 1969 ->
                 "look in information_schema.INNODB_TRX for the transaction that keeps rows of " + table + " locked";
@@ -558,7 +472,7 @@ class MariaDbDialect extends ServerDialect {
             case 1044, 1142, 1143 ->
                 "GRANT SELECT, INSERT, UPDATE ON " + table
                         + " to the user; and first, if it is not there, run the statement"
-                        + " CREATE TABLE … mortise_lock of the shipped mariadb.sql";
+                        + " CREATE TABLE … mortise_lock of the shipped " + ddl();
             case 1146 -> "the table was dropped: put it back, or open another client, which makes it";
             case 1054, 1136, 1364, 1366 ->
                 "the table " + table + " is not of format " + FORMAT + ", the one this client knows: let all users have"
@@ -592,7 +506,12 @@ class MariaDbDialect extends ServerDialect {
     /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
     @Override
     public boolean release(Connected db, String name, String owner) throws SQLException {
-        return db.update(texts().releaseLive, name, owner) == 1 || super.release(db, name, owner);
+        return db.update(texts().releaseLive, name, owner) == 1 || clearEnded(db, name, owner);
+    }
+
+    /** Clears the row of a claim that was not found live. Returns whether it was live after all. */
+    boolean clearEnded(Connected db, String name, String owner) throws SQLException {
+        return super.release(db, name, owner);
     }
 
     @Override
@@ -607,7 +526,7 @@ class MariaDbDialect extends ServerDialect {
     }
 
     /** Arrays of name, owner and token. All are printable ASCII. */
-    private static String json(List<Grant> grants) {
+    static String json(List<Grant> grants) {
         StringBuilder json = new StringBuilder("[");
         for (Grant grant : grants) {
             json.append(json.length() > 1 ? ",[" : "[");

@@ -1,5 +1,10 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ServerOptions.USER;
+
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -13,25 +18,6 @@ import java.util.Map;
 public final class MariaDbProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:mariadb";
 
-    private static final Option<String> STRATEGY = Option.choice(
-            "strategy",
-            Dialect.ADVISORY,
-            List.of(Dialect.ADVISORY, Dialect.TABLE),
-            "How a lock is kept: advisory, a row and in front of it the server's own lock of a session, with its queue; or"
-                    + " table, a row alone, which needs no session for each lock.");
-
-    private static final Option<Integer> SESSIONS = Option.number(
-            "sessions",
-            50,
-            1,
-            10_000,
-            "How many sessions this client may have at the server with strategy=advisory: one for each lock held or"
-                    + " waited for; two more may be open for a moment.");
-
-    private static final Option<String> USER = Option.text("user", "", "The user at the server.");
-
-    private static final Option<String> PASSWORD = Option.secret("password", "Its password.");
-
     /** For {@link java.util.ServiceLoader}. */
     public MariaDbProvider() {}
 
@@ -42,21 +28,16 @@ public final class MariaDbProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SESSIONS, USER, PASSWORD);
+        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
     }
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        if (!uri.scheme().equals(SCHEME)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + SCHEME + " is");
-        }
-        boolean advisory = uri.get(STRATEGY).equals(Dialect.ADVISORY);
-        if (!advisory && uri.options().containsKey(SESSIONS.name())) {
-            throw new IllegalArgumentException("option sessions means nothing to strategy=table: leave it out");
-        }
-        MariaDbUrl source = new MariaDbUrl(uri, context.callTimeout(), advisory);
+        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
+        LockTable table = LockTable.of(uri);
+        MariaDbUrl url = new MariaDbUrl(uri, context.callTimeout(), advisory);
         return advisory
-                ? AdvisoryBackend.open(new MariaDbAdvisory(source), context, uri.get(SESSIONS))
-                : TableBackend.open(new MariaDbDialect(source, null), context);
+                ? AdvisoryBackend.open(new MariaDbAdvisory(url, table), context, uri.get(SESSIONS))
+                : TableBackend.open(new MariaDbDialect(url, null, table), context);
     }
 }

@@ -1,19 +1,32 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.spi.StoreUri;
+import java.io.IOException;
 import java.sql.Connection;
 import java.sql.Driver;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
-/** Connections of our own to the server of a JDBC URL of MariaDB, with settings of our own. */
+/** Connections of our own to the server of a JDBC URL of MariaDB or MySQL, with settings of our own. */
 final class MariaDbUrl implements ServerDialect.Source {
-    private static final String PREFIX = "jdbc:mariadb:";
+    /** Spellings that both drivers take or ignore without declaring them. */
+    private static final Set<String> UNDECLARED = Set.of(
+            "usessl",
+            "servertimezone",
+            "useunicode",
+            "characterencoding",
+            "trustservercertificate",
+            "uselegacydatetimecode");
 
+    private final boolean mysql;
+    private final String prefix;
+    private final String form;
+    private volatile @Nullable Properties given;
     private final String store;
     private final String url;
     private final String query;
@@ -27,30 +40,36 @@ final class MariaDbUrl implements ServerDialect.Source {
     MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multi) {
         this.multi = multi;
         store = uri.toString();
-        String verbatim = JdbcUrls.checked(uri, "jdbc:mariadb://host:port/database?option=value")
-                .text();
+        mysql = uri.scheme().equals("jdbc:mysql");
+        prefix = uri.scheme() + ":";
+        form = prefix + "//host:port/database?option=value";
+        String product = mysql ? "MySQL" : "MariaDB";
+        String verbatim = JdbcUrls.checked(uri, form).text();
         int question = verbatim.indexOf('?');
-        url = PREFIX + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(PREFIX.length());
+        url = prefix + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(prefix.length());
         query = question < 0 ? "" : verbatim.substring(question + 1);
         user = uri.user().orElse(null);
         password = uri.password().orElse(null);
         this.callTimeout = callTimeout;
-        if (!url.startsWith(PREFIX + "//")) {
+        if (!url.startsWith(prefix + "//")) {
             // Without showing it. With a mode (replication, load balancing) the driver would choose the server, and
             // change it under way.
+            throw new IllegalArgumentException("a URL of " + product + " is written " + form
+                    + ", without a mode such as replication or loadbalance: one server keeps the locks");
+        }
+        if (JdbcUrls.countHosts(url) > 1) {
             throw new IllegalArgumentException(
-                    "a URL of MariaDB is written jdbc:mariadb://host:port/database?option=value,"
-                            + " without a mode such as replication or loadbalance: one server keeps the locks");
+                    "a URL of " + product + " must name one host: the driver would use any that"
+                            + " responds, and two that take writes give two holders. Use one address that leads to the primary");
         }
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
-            throw new IllegalArgumentException("a URL of MariaDB has no user and password before its host: give them in"
-                    + " the options user and password");
+            throw new IllegalArgumentException("a URL of " + product
+                    + " has no user and password before its host: give them in" + " the options user and password");
         }
-        int path = url.indexOf('/', PREFIX.length() + 2);
+        int path = url.indexOf('/', prefix.length() + 2);
         if (path < 0 || path == url.length() - 1) {
-            throw new IllegalArgumentException("the URL of MariaDB names no database; it is written"
-                    + " jdbc:mariadb://host:port/database?option=value");
+            throw new IllegalArgumentException("the URL of " + product + " names no database; it is written " + form);
         }
     }
 
@@ -65,9 +84,15 @@ final class MariaDbUrl implements ServerDialect.Source {
     }
 
     @Override
+    public Duration connectTime() {
+        return Duration.ofMillis(JdbcUrls.number(query, "connectTimeout"));
+    }
+
+    @Override
     public Connection connect(long nanos) throws SQLException {
-        Driver driver =
-                Drivers.find("org.mariadb.jdbc.", PREFIX + "//", "MariaDB", "org.mariadb.jdbc:mariadb-java-client");
+        Driver driver = mysql
+                ? Drivers.find("com.mysql.cj.", prefix + "//", "MySQL", "com.mysql:mysql-connector-j")
+                : Drivers.find("org.mariadb.jdbc.", prefix + "//", "MariaDB", "org.mariadb.jdbc:mariadb-java-client");
         Properties properties = properties(driver);
         try {
             return connector.connect(driver, url, properties, nanos);
@@ -78,14 +103,15 @@ final class MariaDbUrl implements ServerDialect.Source {
         }
     }
 
-    private static SQLException failed(SQLException e) {
+    private SQLException failed(SQLException e) {
         // The server names the user: neither that nor the cause is passed on.
         return switch (e.getErrorCode()) {
             case 1045, 1698 ->
                 new Refusal(
                         "the server does not accept this user with this password",
                         "check the options user and password, or password-file; and whether this user"
-                                + " is to have TLS (sslMode=verify-full) or a certificate",
+                                + " is to have TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
+                                + ") or a certificate",
                         null);
             case 1130 ->
                 new Refusal(
@@ -100,36 +126,60 @@ final class MariaDbUrl implements ServerDialect.Source {
             default -> {
                 String message = String.valueOf(e.getMessage());
                 for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-                    if (cause instanceof SSLException) {
+                    if (cause instanceof SSLException && !isCutOff(cause)) {
                         yield new Refusal(
                                 "the server's certificate is not trusted, or TLS with it fails otherwise ("
                                         + cause.getMessage() + ")",
-                                "check the driver's options sslMode, serverSslCert and keyStore, and the name of the host",
+                                "check the driver's options sslMode, "
+                                        + (mysql
+                                                ? "trustCertificateKeyStoreUrl and clientCertificateKeyStoreUrl"
+                                                : "serverSslCert and keyStore")
+                                        + ", and the name of the host",
                                 e);
                     }
                 }
-                if (message.startsWith("error parsing url")) {
-                    yield new Refusal(
-                            "the JDBC URL cannot be read",
-                            "write it jdbc:mariadb://host:port/database?option=value",
-                            null);
+                if (message.startsWith("error parsing url") || message.contains("jdbc:mysql:")) {
+                    yield new Refusal("the JDBC URL cannot be read", "write it " + form, null);
                 }
                 yield e;
             }
         };
     }
 
+    /** Connector/J uses TLS by default, so a restart during its handshake is no fault of the certificates. */
+    private boolean isCutOff(Throwable tls) {
+        return mysql && tls.getCause() instanceof IOException;
+    }
+
     private Properties properties(Driver driver) throws SQLException {
+        Properties inUrl = given;
+        if (inUrl == null) {
+            inUrl = DriverOptions.lenient(driver, prefix + "//host/database", query, mysql, UNDECLARED);
+            given = inUrl;
+        }
         Properties properties = new Properties();
-        Map<String, String> given = Drivers.options(driver, PREFIX + "//host/database", query);
-        given.forEach(properties::setProperty);
+        properties.putAll(inUrl);
         JdbcUrls.setLogin(properties, "user", user);
         JdbcUrls.setLogin(properties, "password", password);
         String millis = String.valueOf(Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
-        // For a connection that is given up while it is made; then each call has its own.
-        properties.setProperty("connectTimeout", millis);
-        properties.setProperty("socketTimeout", millis);
+        // Both limit only the login: each call sets its own network timeout.
+        properties.putIfAbsent("connectTimeout", millis);
+        properties.setProperty("socketTimeout", properties.getProperty("connectTimeout"));
         properties.setProperty("tcpKeepAlive", "true");
+        properties.setProperty("allowMultiQueries", String.valueOf(multi));
+        properties.setProperty("dumpQueriesOnException", "false");
+        if (mysql) {
+            // A silent reconnect would lose the session's settings and its lock.
+            Stream.of(
+                            "autoReconnect",
+                            "autoReconnectForPools",
+                            "allowLoadLocalInfile",
+                            "useAffectedRows",
+                            "useServerPrepStmts",
+                            "useCursorFetch")
+                    .forEach(name -> properties.setProperty(name, "false"));
+            return properties;
+        }
         properties.setProperty("autocommit", "true");
         properties.setProperty("transactionIsolation", "READ-COMMITTED");
         // Ours are the sessions, one a connection, made when they are needed.
@@ -137,10 +187,8 @@ final class MariaDbUrl implements ServerDialect.Source {
         // To read the texts of ours costs the server more than to carry them out. Requests of several statements cannot
         // be prepared.
         properties.setProperty("useServerPrepStmts", String.valueOf(!multi));
-        properties.setProperty("allowMultiQueries", String.valueOf(multi));
         // Not what a server may ask for.
         properties.setProperty("allowLocalInfile", "false");
-        properties.setProperty("dumpQueriesOnException", "false");
         return properties;
     }
 }

@@ -23,7 +23,10 @@ abstract class PlainSession implements Dialect.Session {
         this.own = own;
     }
 
-    /** Refuses a connection with a transaction open in it, which switching auto-commit on would commit. */
+    /**
+     * Refuses a connection with the caller's transaction open in it, which switching auto-commit on would commit. Ends one
+     * that the pool began, for example with a test query.
+     */
     abstract void requireNoTransaction() throws SQLException;
 
     void borrow() throws SQLException {
@@ -42,12 +45,15 @@ abstract class PlainSession implements Dialect.Session {
     static Refusal transactionOpen(@Nullable SQLException cause) {
         return new Refusal(
                 "the DataSource gave a connection with a transaction open in it",
-                "give a DataSource that does not take part in the caller's transactions",
+                "give a pool that lends each connection to one borrower at a time, without uncommitted writes",
                 cause);
     }
 
     /** What is left to do when it is borrowed and probed. */
     void settle() throws SQLException {}
+
+    /** Undoes what a subclass changed in a borrowed connection. */
+    void restore() throws SQLException {}
 
     /** READ COMMITTED until the end, where it is something else. */
     void isolate(int from) throws SQLException {
@@ -87,6 +93,7 @@ abstract class PlainSession implements Dialect.Session {
     public void close() {
         try (Connection closing = connection) {
             if (borrowed && !closing.isClosed()) {
+                restore();
                 if (isolation != Connection.TRANSACTION_NONE) {
                     closing.setTransactionIsolation(isolation);
                 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -46,9 +47,19 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
             + " set_config('statement_timeout', ?, false),"
             + " set_config('default_transaction_isolation', 'read committed', false)";
 
-    /** Not its own type, about which the driver would ask the server. */
+    /**
+     * The block keeps a timeout out of the server's log. The lock can be granted just as the timeout fires, so it is given up
+     * then. The settings carry the parameter in and the result out.
+     */
     private static final String AWAIT = "SELECT set_config('lock_timeout', ?, true),"
-            + " set_config('statement_timeout', '0', true), pg_backend_pid(); SELECT pg_advisory_lock(?) IS NULL";
+            + " set_config('statement_timeout', '0', true), pg_backend_pid(), set_config('mortise.key', ?, true);"
+            + " DO $$ BEGIN PERFORM pg_advisory_lock(current_setting('mortise.key')::bigint);"
+            + " PERFORM set_config('mortise.key', 'true', true);"
+            + " EXCEPTION WHEN lock_not_available THEN PERFORM pg_advisory_unlock_all(); END $$;"
+            + " SELECT current_setting('mortise.key') = 'true'";
+
+    /** The wait of a role that may not use PL/pgSQL. */
+    private static final long POLL_MILLIS = 20;
 
     private static final String UNLOCK = "SELECT pg_advisory_unlock(?), pg_backend_pid()";
 
@@ -69,18 +80,19 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     private final Set<Integer> processes = ConcurrentHashMap.newKeySet();
 
     private volatile boolean proxied;
+    private volatile boolean mayRunBlocks = true;
 
     /** Whether the server's system can tell it that a client has gone. */
     private volatile boolean checksConnections = true;
 
-    PostgresAdvisory(Source source, String schema, Duration callTimeout) {
-        super(source, schema, ADVISORY, GUARANTEES, NOT_DURABLE);
+    PostgresAdvisory(Source source, String schema, LockTable lockTable, Duration callTimeout) {
+        super(source, schema, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
         this.callTimeout = callTimeout;
     }
 
     @Override
     public Object key(String name) {
-        return AdvisoryDialect.hash(schema, name);
+        return AdvisoryDialect.hash(schema, tableName, name);
     }
 
     // ---- Sessions ------------------------------------------------------------------------------------------------
@@ -91,7 +103,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
         Session session = super.open(again, nanos);
         boolean kept = false;
         try {
-            int announced = announced(session.connection());
+            int announced = announcedProcess(session.connection());
             // Once it is known that no proxy is between, the first statement finds out whether one has come.
             int process = again && !proxied ? announced : process(session.connection());
             if (!again) {
@@ -123,19 +135,6 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
                 ResultSet row = statement.executeQuery("SELECT pg_backend_pid()")) {
             row.next();
             return row.getInt(1);
-        }
-    }
-
-    /** The process that the other side named when it was connected to: a proxy names none of the server's. */
-    private static int announced(Connection connection) {
-        try {
-            // Not by its type: the driver is found at run time.
-            Class<?> type =
-                    Class.forName("org.postgresql.PGConnection", false, PostgresAdvisory.class.getClassLoader());
-            return (Integer) type.getMethod("getBackendPID").invoke(connection.unwrap(type));
-        } catch (ReflectiveOperationException | SQLException e) {
-            // Then it may be a proxy.
-            return 0;
         }
     }
 
@@ -283,12 +282,27 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     }
 
     @Override
-    public void await(Connected db, Object key, long millis) throws SQLException {
-        requireSame(
-                db,
-                db.queries(AWAIT, String.valueOf(Math.max(1, Math.min(Integer.MAX_VALUE, millis))), key)
-                        .get(0)
-                        .get(0)[2]);
+    public boolean await(Connected db, Object key, long millis) throws SQLException {
+        if (mayRunBlocks) {
+            try {
+                List<List<Object[]>> answers = db.queries(AWAIT, String.valueOf(millis), key.toString());
+                requireSame(db, answers.get(0).get(0)[2]);
+                return (Boolean) answers.get(2).get(0)[0];
+            } catch (SQLException e) {
+                // The block did not start: the language is forbidden or missing.
+                if (!Set.of("42501", "42704").contains(state(e))) {
+                    throw e;
+                }
+                mayRunBlocks = false;
+            }
+        }
+        for (Deadline end = Deadline.after(Duration.ofMillis(millis)); !end.isOver(); ) {
+            end.pauseUninterruptibly(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
+            if (tryLock(db, key)) {
+                return true;
+            }
+        }
+        return false;
     }
 
     @Override

@@ -10,6 +10,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
@@ -28,6 +29,8 @@ class PostgresDialect extends ServerDialect {
     /** Without: a crash of the server may bring a row back as it was some time before. */
     static final Guarantees NOT_DURABLE =
             Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+
+    static final String DRIVER_TYPE = "org.postgresql.PGConnection";
 
     private static final int OLDEST = 14;
 
@@ -49,6 +52,7 @@ class PostgresDialect extends ServerDialect {
     }
 
     final String schema;
+    final String tableName;
     private final Guarantees whereDurable;
     private final Guarantees elsewhere;
 
@@ -65,13 +69,19 @@ class PostgresDialect extends ServerDialect {
     /** Whether the isolation of the application's connections must be changed, which costs two statements a call. */
     private volatile boolean isolate;
 
-    PostgresDialect(Source source, String schema) {
-        this(source, schema, TABLE, GUARANTEES, NOT_DURABLE);
+    PostgresDialect(Source source, String schema, LockTable lockTable) {
+        this(source, schema, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
     /** The same for another strategy. */
-    PostgresDialect(Source source, String schema, String strategy, Guarantees whereDurable, Guarantees elsewhere) {
-        super(source, strategy);
+    PostgresDialect(
+            Source source,
+            String schema,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whereDurable,
+            Guarantees elsewhere) {
+        super(source, lockTable, strategy);
         this.schema = schema;
         this.whereDurable = whereDurable;
         this.elsewhere = elsewhere;
@@ -79,8 +89,9 @@ class PostgresDialect extends ServerDialect {
             throw new IllegalArgumentException("schema must be a name of 1 to 63 bytes");
         }
         quoted = '"' + schema.replace("\"", "\"\"") + '"';
-        table = quoted + ".mortise_lock";
-        ours = "l.format = " + FORMAT + " AND l.strategy = '" + strategy + "'";
+        tableName = lockTable.name().toLowerCase(Locale.ROOT);
+        table = quoted + (tableName.equals(LockTable.USUAL_NAME) ? "." + tableName : ".\"" + tableName + '"');
+        ours = Dialect.isLockRow("l.");
         // Who would lose does not get as far as the row: locking it would be a write, with a commit on the disk.
         String acquire = acquire("NOT EXISTS (SELECT 1 FROM " + table
                 + " l WHERE l.name = q.name AND l.owner <> q.owner" + " AND l.until_ms > " + NOW + ")");
@@ -125,7 +136,7 @@ class PostgresDialect extends ServerDialect {
                 + " WHERE l.name = q.name AND l.owner = q.owner AND " + ours
                 + " AND l.until_ms > " + until("l.lease_ms")
                 + " RETURNING 1";
-        statements = new Statements(acquire, look, release, adopt, clamp);
+        statements = new Statements(acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"));
     }
 
     /** {@link Dialect.Statements#acquire} that gets as far as the row only where this holds. */
@@ -138,7 +149,8 @@ class PostgresDialect extends ServerDialect {
                 + " ON CONFLICT (name) DO UPDATE SET"
                 + " token = CASE WHEN l.owner = excluded.owner AND l.until_ms > " + NOW + " THEN l.token"
                 + " ELSE greatest(l.token + 1, " + MICROS + ") END,"
-                + " owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = " + until("excluded.lease_ms")
+                + " strategy = excluded.strategy, owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = "
+                + until("excluded.lease_ms")
                 + " WHERE " + ours
                 + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = excluded.owner)"
                 + " RETURNING l.token";
@@ -171,10 +183,11 @@ class PostgresDialect extends ServerDialect {
                 + " current_setting('server_version_num')::int / 10000, current_setting('fsync'),"
                 + " current_setting('full_page_writes'), current_setting('synchronous_commit'),"
                 + " t.oid IS NOT NULL, has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'INSERT')"
-                + " AND has_table_privilege(t.oid, 'UPDATE'), n.oid IS NOT NULL, version()"
+                + " AND has_table_privilege(t.oid, 'UPDATE'), n.oid IS NOT NULL, version(), pg_backend_pid()"
                 + " FROM (SELECT ?::text AS name) q LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = q.name"
-                + " LEFT JOIN pg_catalog.pg_class t ON t.relnamespace = n.oid AND t.relname = 'mortise_lock'")) {
+                + " LEFT JOIN pg_catalog.pg_class t ON t.relnamespace = n.oid AND t.relname = ?")) {
             statement.setString(1, schema);
+            statement.setString(2, tableName);
             try (ResultSet row = statement.executeQuery()) {
                 row.next();
                 if (!row.getString(11).startsWith("PostgreSQL ")) {
@@ -206,7 +219,12 @@ class PostgresDialect extends ServerDialect {
                 boolean flushes =
                         row.getString(5).equals("on") && row.getString(6).equals("on");
                 boolean commits = !row.getString(7).equals("off");
-                if (!commits && source.own()) {
+                // A proxy may lend the server's session to others between two statements.
+                boolean shared = source.own() && strategy().equals(TABLE) && isProxied(connection, row.getInt(12));
+                if (shared) {
+                    Drivers.call(connection, DRIVER_TYPE, "setPrepareThreshold", 0);
+                }
+                if (!commits && source.own() && !shared) {
                     try (Statement set = connection.createStatement()) {
                         set.execute("SET synchronous_commit = on");
                     }
@@ -224,15 +242,15 @@ class PostgresDialect extends ServerDialect {
         if (!there) {
             if (again) {
                 throw new Refusal(
-                        "the table " + quoted + ".mortise_lock was dropped while it was in use",
+                        "the table " + table + " was dropped while it was in use",
                         "put it back, or stop all programs that use it first",
                         null);
             }
             create(connection, end);
         } else if (!usable) {
             throw new Refusal(
-                    "this role may not use the table " + quoted + ".mortise_lock",
-                    "GRANT SELECT, INSERT, UPDATE ON " + quoted + ".mortise_lock TO the role",
+                    "this role may not use the table " + table,
+                    "GRANT SELECT, INSERT, UPDATE ON " + table + " TO the role",
                     null);
         }
         try (PreparedStatement statement = connection.prepareStatement(statements.look())) {
@@ -240,6 +258,15 @@ class PostgresDialect extends ServerDialect {
             statement.setString(1, "");
             statement.executeQuery().close();
         }
+    }
+
+    /** The process that the other side named at connect: a proxy names none of the server's. Zero if unknown. */
+    static int announcedProcess(Connection connection) {
+        return Drivers.call(connection, DRIVER_TYPE, "getBackendPID") instanceof Integer process ? process : 0;
+    }
+
+    private static boolean isProxied(Connection connection, int process) {
+        return announcedProcess(connection) != process;
     }
 
     private void declare(boolean nowDurable, boolean again) throws Refusal {
@@ -264,10 +291,7 @@ class PostgresDialect extends ServerDialect {
     private void create(Connection connection, long end) throws SQLException {
         while (true) {
             try (Statement statement = connection.createStatement()) {
-                statement.execute(Dialect.ddl(DDL, "mortise_lock")
-                        .replace(
-                                "CREATE TABLE IF NOT EXISTS mortise_lock",
-                                "CREATE TABLE IF NOT EXISTS " + quoted + ".mortise_lock"));
+                statement.execute(lockTable.ddl(DDL, table));
                 return;
             } catch (SQLException e) {
                 boolean raced = Set.of("23505", "42P07", "42710").contains(state(e));
@@ -291,14 +315,28 @@ class PostgresDialect extends ServerDialect {
             super(connection, source.own());
         }
 
-        /** Costs no round trip. */
+        /** Costs no round trip unless a transaction is open. */
         @Override
         void requireNoTransaction() throws SQLException {
             try {
                 // Changes nothing, and fails inside of a transaction.
                 connection.setReadOnly(connection.isReadOnly());
             } catch (SQLException e) {
-                throw state(e).equals("25001") ? transactionOpen(e) : e;
+                if (!state(e).equals("25001")) {
+                    throw e;
+                }
+                if (connection.getAutoCommit() || !source.isExclusive(connection, DRIVER_TYPE) || hasWritten()) {
+                    throw transactionOpen(e);
+                }
+                // A rollback would undo the SET statements that the pool ran on a new connection.
+                connection.commit();
+            }
+        }
+
+        private boolean hasWritten() throws SQLException {
+            try (Statement statement = connection.createStatement();
+                    ResultSet row = statement.executeQuery("SELECT pg_current_xact_id_if_assigned() IS NOT NULL")) {
+                return !row.next() || row.getBoolean(1);
             }
         }
 
@@ -380,17 +418,16 @@ class PostgresDialect extends ServerDialect {
         String state = state(e);
         return switch (state) {
             case "40001", "40P01", "55P03" ->
-                "look in pg_stat_activity for the transaction that keeps rows of " + quoted + ".mortise_lock locked";
+                "look in pg_stat_activity for the transaction that keeps rows of " + table + " locked";
             case "57014" ->
                 "raise statement_timeout for this role, or look in pg_stat_activity for what keeps the server busy";
             case "53300" -> "raise max_connections, or the limit of this role or database";
             case "3D000" -> "make that database, or name another";
             case "42501" ->
-                "GRANT SELECT, INSERT, UPDATE ON " + quoted + ".mortise_lock, and USAGE ON SCHEMA " + quoted
-                        + ", to the role";
+                "GRANT SELECT, INSERT, UPDATE ON " + table + ", and USAGE ON SCHEMA " + quoted + ", to the role";
             case "42P01" -> "the table was dropped: put it back, or open another client, which makes it";
             case "42703", "42P10", "42804", "42883" ->
-                "the table " + quoted + ".mortise_lock is not of format " + FORMAT + ", the one this client knows: let"
+                "the table " + table + " is not of format " + FORMAT + ", the one this client knows: let"
                         + " all users have the same version of Mortise, or name another schema in the option schema";
             case "25006" -> "the server takes no writes now: name the primary";
             case "26000", "42P05" ->

@@ -1,5 +1,10 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ServerOptions.USER;
+
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -13,27 +18,8 @@ import java.util.Map;
 public final class PostgresProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:postgresql";
 
-    private static final Option<String> STRATEGY = Option.choice(
-            "strategy",
-            Dialect.ADVISORY,
-            List.of(Dialect.ADVISORY, Dialect.TABLE),
-            "How a lock is kept: advisory, a row and in front of it the server's own lock of a session, with its queue; or"
-                    + " table, a row alone, which needs no session for each lock.");
-
-    private static final Option<Integer> SESSIONS = Option.number(
-            "sessions",
-            50,
-            1,
-            10_000,
-            "How many sessions this client may have at the server with strategy=advisory: one for each lock held or"
-                    + " waited for; two more may be open for a moment.");
-
     private static final Option<String> SCHEMA =
             Option.text("schema", "public", "The schema of the table; the same for all who shall exclude each other.");
-
-    private static final Option<String> USER = Option.text("user", "", "The role at the server.");
-
-    private static final Option<String> PASSWORD = Option.secret("password", "Its password.");
 
     /** For {@link java.util.ServiceLoader}. */
     public PostgresProvider() {}
@@ -45,22 +31,19 @@ public final class PostgresProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SCHEMA, SESSIONS, USER, PASSWORD);
+        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
     }
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        if (!uri.scheme().equals(SCHEME)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + SCHEME + " is");
-        }
+        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
+        LockTable table = LockTable.of(uri);
         PostgresUrl url = new PostgresUrl(uri, context.callTimeout());
-        if (uri.get(STRATEGY).equals(Dialect.ADVISORY)) {
-            return AdvisoryBackend.open(
-                    new PostgresAdvisory(url, uri.get(SCHEMA), context.callTimeout()), context, uri.get(SESSIONS));
-        }
-        if (uri.options().containsKey(SESSIONS.name())) {
-            throw new IllegalArgumentException("option sessions means nothing to strategy=table: leave it out");
-        }
-        return TableBackend.open(new PostgresDialect(url, uri.get(SCHEMA)), context);
+        return advisory
+                ? AdvisoryBackend.open(
+                        new PostgresAdvisory(url, uri.get(SCHEMA), table, context.callTimeout()),
+                        context,
+                        uri.get(SESSIONS))
+                : TableBackend.open(new PostgresDialect(url, uri.get(SCHEMA), table), context);
     }
 }

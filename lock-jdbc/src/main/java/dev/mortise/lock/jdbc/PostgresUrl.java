@@ -1,15 +1,14 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.StoreUri;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.sql.Connection;
 import java.sql.Driver;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
@@ -24,6 +23,11 @@ final class PostgresUrl implements ServerDialect.Source {
     private final @Nullable String password;
     private final Duration callTimeout;
     private final Connector connector = new Connector(Connector.SOON);
+    private final int hosts;
+    private volatile @Nullable Properties given;
+
+    /** PgBouncer refuses them unless it is configured to ignore them. */
+    private volatile boolean startupOptions = true;
 
     PostgresUrl(StoreUri uri, Duration callTimeout) {
         store = uri.toString();
@@ -35,6 +39,7 @@ final class PostgresUrl implements ServerDialect.Source {
         user = uri.user().orElse(null);
         password = uri.password().orElse(null);
         this.callTimeout = callTimeout;
+        hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
             throw new IllegalArgumentException("a URL of PostgreSQL has no user and password before its host: give them"
@@ -52,10 +57,26 @@ final class PostgresUrl implements ServerDialect.Source {
         return true;
     }
 
+    /** The driver tries a silent host twice: with TLS and without. */
+    @Override
+    public Duration connectTime() {
+        long own = JdbcUrls.number(query, "connectTimeout");
+        return hosts == 1 && own == 0 ? Duration.ZERO : Duration.ofSeconds((2L * hosts - 1) * hostSeconds());
+    }
+
+    /** How long the driver waits for one host. */
+    private long hostSeconds() {
+        long own = JdbcUrls.number(query, "connectTimeout");
+        long seconds = callTimeout.plusMillis(999).toSeconds();
+        return own > 0 ? own : hosts == 1 ? seconds : Math.max(1, seconds / 3);
+    }
+
     @Override
     public Connection connect(long nanos) throws SQLException {
+        Deadline end = Deadline.after(nanos);
+        boolean withOptions = startupOptions;
         Driver driver = Drivers.find("org.postgresql.", PREFIX, "PostgreSQL", "org.postgresql:postgresql");
-        Properties properties = properties(driver);
+        Properties properties = properties(driver, withOptions);
         if (!driver.acceptsURL(url)) {
             // It would show the URL.
             throw new IllegalArgumentException(
@@ -66,6 +87,10 @@ final class PostgresUrl implements ServerDialect.Source {
         } catch (Refusal e) {
             throw e;
         } catch (SQLException e) {
+            if (withOptions && String.valueOf(e.getMessage()).contains("startup parameter")) {
+                startupOptions = false;
+                return connect(Math.max(1, end.left()));
+            }
             throw failed(e);
         }
     }
@@ -113,9 +138,8 @@ final class PostgresUrl implements ServerDialect.Source {
         String state = PostgresDialect.state(e);
         if (String.valueOf(e.getMessage()).contains("startup parameter")) {
             return new Refusal(
-                    "a proxy is between that does not take our start-up parameters",
-                    "let PgBouncer have ignore_startup_parameters = extra_float_digits,options (and pool_mode = session for"
-                            + " strategy=advisory), or connect past it",
+                    "a proxy refuses a start-up parameter (" + e.getMessage() + ")",
+                    "remove that option from the URL, or add it to PgBouncer's ignore_startup_parameters",
                     e);
         }
         if (state.equals("08004") && String.valueOf(e.getMessage()).contains("SSL")) {
@@ -144,10 +168,14 @@ final class PostgresUrl implements ServerDialect.Source {
         return e;
     }
 
-    private Properties properties(Driver driver) throws SQLException {
+    private Properties properties(Driver driver, boolean withOptions) throws SQLException {
+        Properties inUrl = given;
+        if (inUrl == null) {
+            inUrl = DriverOptions.lenient(driver, PREFIX + "//host/database", query, true, Set.of());
+            given = inUrl;
+        }
         Properties properties = new Properties();
-        Map<String, String> given = Drivers.options(driver, PREFIX + "//host/database", query);
-        given.forEach((name, value) -> properties.setProperty(name, decode(name, value)));
+        properties.putAll(inUrl);
         JdbcUrls.setLogin(properties, "user", user);
         JdbcUrls.setLogin(properties, "password", password);
         properties.putIfAbsent("ApplicationName", "mortise");
@@ -155,13 +183,18 @@ final class PostgresUrl implements ServerDialect.Source {
         // A request of the largest size goes into the system's buffer at once, also when the server reads nothing: a
         // read can be limited, a write cannot.
         properties.putIfAbsent("sendBufferSize", "1048576");
-        // For a connection that is given up while it is made.
-        String seconds = String.valueOf(callTimeout.plusMillis(999).toSeconds());
-        properties.setProperty("connectTimeout", seconds);
-        properties.setProperty("socketTimeout", seconds);
+        if (hosts > 1) {
+            properties.putIfAbsent("targetServerType", "primary");
+        }
+        // Both limit only the login: each call sets its own network timeout.
+        properties.putIfAbsent("connectTimeout", String.valueOf(hostSeconds()));
+        properties.setProperty("socketTimeout", String.valueOf(hostSeconds()));
         properties.setProperty("readOnly", "false");
         properties.setProperty("autosave", "never");
         properties.setProperty("assumeMinServerVersion", "14");
+        if (!withOptions) {
+            return properties;
+        }
         // With the connection, so that there is no round trip, no moment without, and nothing left in a proxy's pool.
         // Above the role's and the database's own. The server gives a statement up before we do.
         String settings = "-c default_transaction_isolation=read\\ committed -c default_transaction_read_only=off"
@@ -170,14 +203,5 @@ final class PostgresUrl implements ServerDialect.Source {
         String before = properties.getProperty("options");
         properties.setProperty("options", before == null ? settings : before + " " + settings);
         return properties;
-    }
-
-    private static String decode(String name, String value) {
-        try {
-            return URLDecoder.decode(value, StandardCharsets.UTF_8);
-        } catch (IllegalArgumentException e) {
-            // Without the cause, which quotes the value.
-            throw new IllegalArgumentException("in option '" + name + "' of the JDBC URL, % must be written %25");
-        }
     }
 }

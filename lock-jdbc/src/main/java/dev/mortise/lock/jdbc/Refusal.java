@@ -4,7 +4,7 @@ import java.sql.SQLException;
 import org.jspecify.annotations.Nullable;
 
 /** What we find wrong with a database ourselves, before or instead of its driver, with what to do about it. */
-final class Refusal extends SQLException {
+class Refusal extends SQLException {
     private static final long serialVersionUID = 1;
 
     private final String advice;
@@ -14,7 +14,7 @@ final class Refusal extends SQLException {
         this(what, advice, cause, false);
     }
 
-    private Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
+    Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
         super(what, cause);
         this.advice = advice;
         this.temporary = temporary;

@@ -30,15 +30,15 @@ final class Row {
         return owner != null && rest > 0;
     }
 
-    /** Refuses a row of another format or strategy, with both named. */
+    /** Refuses a row of an unknown format or strategy. */
     void requireOurs(Dialect dialect, String tried) {
-        if (format != Dialect.FORMAT || !dialect.strategy().equals(strategy)) {
+        if (format != Dialect.FORMAT || !(Dialect.TABLE.equals(strategy) || Dialect.ADVISORY.equals(strategy))) {
             throw new LockStoreException(
                     dialect.store(),
                     tried + ": its row has format " + format + " and strategy " + strategy
-                            + ", and this client knows format " + Dialect.FORMAT + " and strategy "
-                            + dialect.strategy(),
-                    "let all users of this store have the same version of Mortise and the same strategy",
+                            + ", and this client knows format " + Dialect.FORMAT + " and strategy " + Dialect.TABLE
+                            + " or " + Dialect.ADVISORY,
+                    "let all users of this store have the same version of Mortise",
                     false,
                     null);
         }

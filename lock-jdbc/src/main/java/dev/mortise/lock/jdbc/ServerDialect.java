@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 
 /** What databases with sessions have in common, of which many are open at once. */
 abstract class ServerDialect implements Dialect {
@@ -15,12 +16,28 @@ abstract class ServerDialect implements Dialect {
         boolean own();
 
         Connection connect(long nanos) throws SQLException;
+
+        /** See {@link Dialect#connectTime}. */
+        default Duration connectTime() {
+            return Duration.ZERO;
+        }
+
+        /**
+         * Whether this connection is lent to nobody else, so that a transaction in it is the pool's.
+         *
+         * @param driverType the name of a type that only the driver's own connection has
+         */
+        default boolean isExclusive(Connection connection, String driverType) {
+            return false;
+        }
     }
 
     final Source source;
+    final LockTable lockTable;
     private final String strategy;
 
-    ServerDialect(Source source, String strategy) {
+    ServerDialect(Source source, LockTable lockTable, String strategy) {
+        this.lockTable = lockTable;
         this.source = source;
         this.strategy = strategy;
     }
@@ -41,8 +58,13 @@ abstract class ServerDialect implements Dialect {
     }
 
     @Override
-    public final boolean keepsSessions() {
-        return source.own();
+    public final SessionSource sessionSource(Duration callTimeout) {
+        return source.own() ? new PooledSessions(this, callTimeout) : new BorrowedSessions(this);
+    }
+
+    @Override
+    public final Duration connectTime() {
+        return source.connectTime();
     }
 
     /** The session in which a new connection is used. */

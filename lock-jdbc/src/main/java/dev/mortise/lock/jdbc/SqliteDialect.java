@@ -10,6 +10,7 @@ import java.sql.Driver;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -36,7 +37,7 @@ final class SqliteDialect implements Dialect {
     /** The wall clock in milliseconds. SQLite reads it once a statement, when first asked: after it has its locks. */
     private static final String NOW = "CAST(round(unixepoch('subsec') * 1000) AS INTEGER)";
 
-    private static final String OURS = "format = " + FORMAT + " AND strategy = '" + TABLE + "'";
+    private static final String OURS = Dialect.isLockRow("");
 
     /** Rounded up by the millisecond that NOW may have been rounded down by. */
     private static String until(String lease) {
@@ -53,7 +54,7 @@ final class SqliteDialect implements Dialect {
             + " ON CONFLICT (name) DO UPDATE SET"
             + " token = CASE WHEN owner = excluded.owner AND until_ms > " + NOW + " THEN token"
             + " ELSE " + nextToken("excluded.token") + " END,"
-            + " owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = excluded.until_ms"
+            + " strategy = excluded.strategy, owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = excluded.until_ms"
             + " WHERE " + OURS
             + " AND (owner IS NULL OR until_ms <= " + NOW + " OR owner = excluded.owner)"
             + " RETURNING token";
@@ -77,8 +78,6 @@ final class SqliteDialect implements Dialect {
             + " WHERE name = ?1 AND owner = ?2 AND " + OURS
             + " AND until_ms > " + until("lease_ms")
             + " RETURNING 1";
-
-    private static final Statements STATEMENTS = new Statements(ACQUIRE, LOOK, RELEASE, ADOPT, CLAMP);
 
     /** {@link JdbcFence}: in resource, token; out one row if that token is not older than the row's. */
     static final String RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?1, ?2)"
@@ -115,6 +114,9 @@ final class SqliteDialect implements Dialect {
      */
     private static final Set<String> LOST = ConcurrentHashMap.newKeySet();
 
+    private final LockTable lockTable;
+    private final String table;
+    private final Statements statements;
     private final String store;
     private final StoreFile file;
     private final String query;
@@ -133,6 +135,10 @@ final class SqliteDialect implements Dialect {
     SqliteDialect(StoreUri uri, StoreFile.FileSystems fileSystems, UnaryOperator<Connection> wrapping) {
         this.store = uri.toString();
         this.wrapping = wrapping;
+        lockTable = LockTable.of(uri);
+        table = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
+        statements = new Statements(
+                named(ACQUIRE), named(LOOK), named(RELEASE), named(ADOPT), named(CLAMP), Pruning.of(table, NOW, "?"));
         // The driver trims it, too.
         String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
         int question = rest.indexOf('?');
@@ -144,6 +150,10 @@ final class SqliteDialect implements Dialect {
                             + "': a database in memory excludes nobody, and a file: URI can switch locking off");
         }
         file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
+    }
+
+    private String named(String sql) {
+        return sql.replace(LockTable.USUAL_NAME, table);
     }
 
     @Override
@@ -168,14 +178,14 @@ final class SqliteDialect implements Dialect {
     }
 
     @Override
-    public boolean keepsSessions() {
-        return true;
+    public SessionSource sessionSource(Duration callTimeout) {
+        return new SingleSession(this);
     }
 
     @Override
     public Session open(boolean again, long nanos) throws SQLException {
         Driver driver = Drivers.find("org.sqlite.", "jdbc:sqlite:", "SQLite", "org.xerial:sqlite-jdbc");
-        Drivers.options(driver, "jdbc:sqlite:", query);
+        DriverOptions.requireKnown(driver, "jdbc:sqlite:", query);
         file.requireUsable(again);
         Copy copy = Copy.enter(driver, file.real());
         Session session = null;
@@ -289,19 +299,21 @@ final class SqliteDialect implements Dialect {
                             null);
                 }
             }
-            statement.execute(Dialect.ddl(DDL, "mortise_lock"));
+            if (lockTable.create() || one(statement, "PRAGMA table_info(" + table + ")", 1) == null) {
+                statement.execute(lockTable.ddl(DDL, table));
+            }
             statement.execute("PRAGMA busy_timeout = 0");
         }
         try {
             // Finds a table with other columns, and reads the file, so that its companions are there.
-            connection.prepareStatement(ACQUIRE).close();
+            connection.prepareStatement(statements.acquire()).close();
             try (Statement statement = connection.createStatement()) {
-                one(statement, "SELECT count(*) FROM (SELECT 1 FROM mortise_lock LIMIT 1)", 1);
+                one(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
             }
         } catch (SQLException e) {
             if (e.getErrorCode() == Code.ERROR) {
                 throw new Refusal(
-                        "its table mortise_lock is not of format " + FORMAT + ", the one this client knows ("
+                        "its table " + table + " is not of format " + FORMAT + ", the one this client knows ("
                                 + e.getMessage() + ")",
                         "let all users of this store have the same version of Mortise, or name another file",
                         e);
@@ -428,7 +440,7 @@ final class SqliteDialect implements Dialect {
 
     @Override
     public Statements statements() {
-        return STATEMENTS;
+        return statements;
     }
 
     @Override
@@ -442,7 +454,7 @@ final class SqliteDialect implements Dialect {
             parameters[3 * i + 1] = grant.owner();
             parameters[3 * i + 2] = grant.token();
         }
-        return new Query(renew(size), List.of(parameters));
+        return new Query(named(renew(size)), List.of(parameters));
     }
 
     @Override

@@ -19,7 +19,7 @@ final class StoredLayout {
         return NameEncoding.encode(name, "");
     }
 
-    /** Returns the only row of a lookup, or null. Refuses a row of another format or strategy. */
+    /** Returns the only row of a lookup, or null. Refuses a row of an unknown format or strategy. */
     static @Nullable Row ownRow(List<Row> rows, Dialect dialect, String tried) {
         if (rows.isEmpty()) {
             return null;

@@ -8,7 +8,6 @@ import dev.mortise.lock.spi.Grant;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -62,14 +61,7 @@ final class TableAcquisition {
                 ? dialect.acquireAtOnce()
                 : dialect.statements().acquire();
         Optional<Grant> grant = connections.send(tried, Effect.WRITE, call, (db, since) -> {
-            List<Long> tokens = db.change(
-                    acquire,
-                    // Tokens are positive: 0 stands for NULL.
-                    r -> r.getLong(1),
-                    dialect.acquireParameters(name, claim.owner(), lease));
-            return tokens.stream()
-                    .filter(token -> token > 0)
-                    .findFirst()
+            return Optional.ofNullable(dialect.acquire(db, acquire, name, claim.owner(), lease))
                     .map(token -> claim.granted(Duration.ofMillis(lease), token, since));
         });
         if (grant.isPresent()) {
@@ -90,11 +82,10 @@ final class TableAcquisition {
         if (rest > row.lease + 1) {
             // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
             // deadline.
-            connections.send(
-                    tried,
-                    Effect.NONE,
-                    call,
-                    (db, since) -> db.change(dialect.statements().clamp(), r -> true, name, String.valueOf(row.owner)));
+            connections.send(tried, Effect.NONE, call, (db, since) -> {
+                dialect.clamp(db, name, String.valueOf(row.owner));
+                return true;
+            });
             rest = row.lease + 1;
         }
         return Attempt.held(PAUSE, Duration.ofMillis(rest));
@@ -112,20 +103,10 @@ final class TableAcquisition {
                     tried,
                     Effect.WRITE,
                     call,
-                    (db, since) -> db
-                            .change(
-                                    dialect.statements().adopt(),
-                                    r -> r.getLong(1),
-                                    name,
-                                    held.owner(),
-                                    held.token(),
-                                    heir.owner(),
-                                    lease)
-                            .stream()
-                            .findFirst()
+                    (db, since) -> Optional.ofNullable(dialect.adopt(db, name, held, heir.owner(), lease))
                             .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
             if (grant.isEmpty()) {
-                // Throws if the row has another format or strategy.
+                // Throws if the row has an unknown format or strategy.
                 connections.look(tried, name, call);
             }
             return grant;

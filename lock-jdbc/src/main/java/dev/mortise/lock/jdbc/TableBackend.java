@@ -28,19 +28,36 @@ final class TableBackend implements LockBackend, ServerVersions {
     private final TableConnections connections;
     private final TableAcquisition acquisition;
     private final TableRenewalBatch renewal;
+    private final Duration callTimeout;
 
-    private TableBackend(Dialect dialect, BackendContext context) {
+    TableBackend(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
         this.dialect = dialect;
-        connections = new TableConnections(dialect, context);
+        callTimeout = context.callTimeout();
+        connections = new TableConnections(dialect, context, source, sessions);
         acquisition = new TableAcquisition(dialect, connections);
         renewal = new TableRenewalBatch(dialect, connections);
     }
 
     /** Connects at once, so that what is wrong with the database is found out here. */
     static TableBackend open(Dialect dialect, BackendContext context) {
-        TableBackend backend = new TableBackend(dialect, context);
-        backend.connections.uninterrupted("open", Effect.NONE, (db, since) -> true);
-        return backend;
+        return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout()), dialect.sessions())
+                .opened();
+    }
+
+    /** Closes this if the database cannot be used. */
+    TableBackend opened() {
+        try {
+            connections.open();
+            return this;
+        } catch (RuntimeException e) {
+            close();
+            throw e;
+        }
+    }
+
+    /** Returns how many rows it deleted. */
+    long prune(Duration unusedFor) {
+        return dialect.statements().pruning().run(connections, unusedFor);
     }
 
     /** For tests: how many names are remembered as held. */
@@ -81,9 +98,13 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     @Override
     public boolean release(Claim claim) {
+        return release(claim, callTimeout);
+    }
+
+    boolean release(Claim claim, Duration limit) {
         String name = StoredLayout.encode(claim.name());
         boolean live = connections.uninterrupted(
-                "release " + name, Effect.WRITE, (db, since) -> dialect.release(db, name, claim.owner()));
+                limit, "release " + name, Effect.WRITE, (db, since) -> dialect.release(db, name, claim.owner()));
         if (live) {
             acquisition.onReleased(name);
         }

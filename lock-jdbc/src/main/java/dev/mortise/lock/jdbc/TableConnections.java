@@ -1,21 +1,20 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.BackendContext;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.Deque;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs the statements of strategy {@code table} on pooled connections, and retries while the database is busy.
+ * Runs statements on rows over the sessions of a {@link SessionSource}, and retries while the database is busy.
  * Thread-safe.
  *
  * <p>A call has a connection for one statement, never while it waits to retry. Where statements can block on a row,
@@ -35,39 +34,45 @@ final class TableConnections {
 
     private static final long LONGEST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(200);
 
-    /** Of the sessions, where there are several, so many for renewals alone, and as many for releases and the like. */
-    private static final int RESERVED = 2;
-
     /**
      * How long a statement may wait inside of the database for somebody else's lock, in milliseconds, before it is tried
      * again: so that an interrupt, a close and the end of the patience are noticed, and the session is free for others.
      */
     static final long LONGEST_WAIT = 250;
 
-    /** A session that was not used for longer is tried before it is used. */
-    private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
-
-    /** Sessions that nobody uses now, the latest used first; at most as many as the lanes let through. */
-    private final Deque<Connected> idle = new ConcurrentLinkedDeque<>();
-
     private final Lane acquires;
     private final Lane renewals;
     private final Lane others;
 
-    /** Whether there has been a session. */
-    private volatile boolean again;
-
     private volatile boolean closed;
     private final Dialect dialect;
     private final BackendContext context;
+    private final SessionSource source;
 
-    TableConnections(Dialect dialect, BackendContext context) {
+    /** Uses at most so many sessions at once: one, or at least three. */
+    TableConnections(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
         this.dialect = dialect;
         this.context = context;
-        int sessions = dialect.sessions();
-        acquires = new Lane(Math.max(1, sessions - 2 * RESERVED));
-        renewals = sessions == 1 ? acquires : new Lane(RESERVED);
-        others = sessions == 1 ? acquires : new Lane(RESERVED);
+        this.source = source;
+        int reserved = Math.max(1, sessions / 4);
+        acquires = new Lane(Math.max(1, sessions - 2 * reserved));
+        renewals = sessions == 1 ? acquires : new Lane(reserved);
+        others = sessions == 1 ? acquires : new Lane(reserved);
+    }
+
+    /** Connects, so that what is wrong with the database is found out now. Waits for a driver that tries several hosts. */
+    void open() {
+        Deadline search = Deadline.after(dialect.connectTime());
+        while (true) {
+            try {
+                uninterrupted("open", Effect.NONE, (db, since) -> true);
+                return;
+            } catch (LockStoreException e) {
+                if (!(e.getCause() instanceof Connector.Timeout) || search.isOver()) {
+                    throw e;
+                }
+            }
+        }
     }
 
     /** An interruptible call that may wait for the patience plus the call timeout. */
@@ -76,26 +81,31 @@ final class TableConnections {
     }
 
     <T> T forRenewal(Steps<T> steps) {
-        return uninterrupted(renewals, steps);
+        return uninterrupted(renewals, context.callTimeout(), steps);
     }
 
     <T> T uninterrupted(Steps<T> steps) {
-        return uninterrupted(others, steps);
+        return uninterrupted(others, context.callTimeout(), steps);
     }
 
     <T> T uninterrupted(String tried, Effect effect, Work<T> work) {
         return uninterrupted(call -> send(tried, effect, call, work));
     }
 
-    private <T> T uninterrupted(Lane lane, Steps<T> steps) {
-        try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+    /** As the last part of a call, of which this much is left. */
+    <T> T uninterrupted(Duration left, String tried, Effect effect, Work<T> work) {
+        return uninterrupted(others, left, call -> send(tried, effect, call, work));
+    }
+
+    private <T> T uninterrupted(Lane lane, Duration limit, Steps<T> steps) {
+        try (Deadline deadline = Deadline.uninterruptible(limit)) {
             return steps.run(new Call(lane, deadline));
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
     }
 
-    /** A row of our format and strategy, or null if the name has none. */
+    /** A row of our format, or null if the name has none. */
     @Nullable
     Row look(String tried, String name, Call call) throws InterruptedException {
         List<Row> rows = send(
@@ -110,7 +120,7 @@ final class TableConnections {
     <T> T send(String tried, Effect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP;
         long openingSleep = FIRST_OPENING_SLEEP;
-        while (true) {
+        for (boolean first = true; ; first = false) {
             if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
                 throw closed
                         ? Failures.closed(dialect, tried)
@@ -125,7 +135,7 @@ final class TableConnections {
             }
             Busy busy;
             try {
-                return attempt(tried, effect, call, work);
+                return attempt(tried, effect, call, work, first);
             } catch (Busy e) {
                 busy = e;
             } finally {
@@ -146,7 +156,7 @@ final class TableConnections {
         }
     }
 
-    private <T> T attempt(String tried, Effect effect, Call call, Work<T> work) throws Busy {
+    private <T> T attempt(String tried, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
         boolean sent = false;
         Connected db = null;
         boolean keep = false;
@@ -154,7 +164,7 @@ final class TableConnections {
             if (closed) {
                 throw Failures.closed(dialect, tried);
             }
-            db = session(call);
+            db = source.borrow(limit(call));
             db.session.limit(limit(call));
             // Half of what is left: the database gives a wait up, and says so, before we do.
             db.waits = dialect.limitsWaits() ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000)) : 0;
@@ -175,55 +185,25 @@ final class TableConnections {
             keep = true;
             return answer;
         } catch (SQLException e) {
-            if (dialect.isBroken(e)) {
-                closeIdle();
+            if (closed && !sent) {
+                throw Failures.closed(dialect, tried);
+            }
+            if (dialect.isBroken(e) && db != null) {
+                source.distrustIdle();
             }
             if (dialect.isBusy(e)) {
                 keep = !dialect.isBroken(e);
                 throw new Busy(e, !sent);
             }
-            if (dialect.isBroken(e) && call.lane == renewals && db != null && db.used != 0) {
-                // The session may have been dead for long. Over a new one, within the same limit.
+            if (dialect.isBroken(e) && call.lane == renewals && db != null && first) {
+                // A renewal can be resent, over a new session and within the same limit.
                 throw new Busy(e, false);
             }
             throw Failures.of(dialect, tried, e, sent && effect == Effect.WRITE && dialect.mayHaveTakenEffect(e));
         } finally {
             if (db != null) {
-                giveBack(db, keep);
+                source.giveBack(db, keep);
             }
-        }
-    }
-
-    /** A session that works as far as is known. */
-    private Connected session(Call call) throws SQLException {
-        for (Connected db = idle.poll(); db != null; db = idle.poll()) {
-            // A renewal that fails can be sent again.
-            if (System.nanoTime() - db.used < FRESH || call.lane == renewals) {
-                return db;
-            }
-            try {
-                db.session.limit(limit(call));
-                db.session.requireAlive();
-                return db;
-            } catch (SQLException e) {
-                System.getLogger(TableConnections.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
-                db.close();
-            }
-        }
-        Connected db = new Connected(dialect.open(again, limit(call)));
-        again = true;
-        return db;
-    }
-
-    private void giveBack(Connected db, boolean keep) {
-        if (!keep || !dialect.keepsSessions()) {
-            db.close();
-            return;
-        }
-        db.used = System.nanoTime();
-        idle.push(db);
-        if (closed) {
-            closeIdle();
         }
     }
 
@@ -234,7 +214,7 @@ final class TableConnections {
 
     void close() {
         closed = true;
-        closeIdle();
+        source.close();
         try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
             for (Lane lane : new LinkedHashSet<>(List.of(acquires, renewals, others))) {
                 // A call that outlasts this wait closes its own connection.
@@ -244,13 +224,7 @@ final class TableConnections {
                 }
             }
         }
-        closeIdle();
-    }
-
-    private void closeIdle() {
-        for (Connected db = idle.poll(); db != null; db = idle.poll()) {
-            db.close();
-        }
+        source.closeRemaining();
     }
 
     /** One SPI call, which may send several statements. */

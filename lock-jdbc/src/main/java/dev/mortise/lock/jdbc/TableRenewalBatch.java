@@ -16,9 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.Function;
 import java.util.stream.Collectors;
-import org.jspecify.annotations.Nullable;
 
 /** Renews the rows of strategy {@code table}, many in one statement. */
 final class TableRenewalBatch {
@@ -65,7 +63,11 @@ final class TableRenewalBatch {
         } else if (!silent.isEmpty()) {
             // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
-                ask(dialect::ended, silent, asked, call, live, ended);
+                Dialect.Query whether = dialect.ended(
+                        silent.stream().map(key -> grant(asked, key)).toList());
+                if (whether != null) {
+                    ask((db, grants, reader) -> db.query(whether, reader), silent, asked, call, live, ended);
+                }
                 ask(dialect::renew, silent, asked, call, live, ended);
             } catch (LockStoreException e) {
                 System.getLogger(TableRenewalBatch.class.getName())
@@ -74,9 +76,13 @@ final class TableRenewalBatch {
         }
     }
 
-    /** Sends at most one statement, and removes the answered grants from {@code keys}. */
+    private interface Question {
+        List<Renewed> on(Connected db, List<Grant> grants, Connected.Reader<Renewed> reader) throws SQLException;
+    }
+
+    /** Asks once, and removes the answered grants from {@code keys}. */
     private void ask(
-            Function<List<Grant>, Dialect.@Nullable Query> question,
+            Question question,
             Set<String> keys,
             Map<String, Grant> asked,
             Call call,
@@ -87,19 +93,9 @@ final class TableRenewalBatch {
             return;
         }
         List<Grant> grants = keys.stream().map(key -> grant(asked, key)).collect(Collectors.toList());
-        Dialect.Query query = question.apply(grants);
-        if (query == null) {
-            return;
-        }
         String tried = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
         List<Renewed> answers = connections.send(
-                tried,
-                Effect.WRITE,
-                call,
-                (db, since) -> db.query(
-                        query.sql(),
-                        row -> new Renewed(row, since),
-                        query.parameters().toArray()));
+                tried, Effect.WRITE, call, (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
         for (Renewed answer : answers) {
             if (keys.remove(answer.key)) {
                 Grant grant = grant(asked, answer.key);

@@ -6,7 +6,7 @@
 
 -- One row a name; a lock that was released keeps its row, because the row keeps the token.
 --   format    the version of this layout, 1; rows of another version are refused
---   strategy  table; rows of another strategy are refused
+--   strategy  table or advisory, of the latest grant; either strategy takes over a free row
 --   token     the fencing token of the latest grant
 --   owner     the owner id of the latest grant; NULL once it was released
 --   lease_ms  the length of its lease

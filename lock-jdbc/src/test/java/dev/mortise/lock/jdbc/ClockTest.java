@@ -14,18 +14,23 @@ import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** What steps of the database's clock do. */
 @ParameterizedClass
-@EnumSource(TestStore.Kind.class)
+@MethodSource("kinds")
 class ClockTest {
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching(".*");
+    }
+
     @Parameter
     TestStore.Kind kind;
 

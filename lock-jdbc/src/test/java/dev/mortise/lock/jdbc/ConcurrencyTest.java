@@ -20,17 +20,22 @@ import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** Many at once. */
 @ParameterizedClass
-@EnumSource(TestStore.Kind.class)
+@MethodSource("kinds")
 class ConcurrencyTest {
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching(".*");
+    }
+
     @Parameter
     TestStore.Kind kind;
 

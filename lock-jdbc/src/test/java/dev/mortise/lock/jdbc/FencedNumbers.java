@@ -29,6 +29,7 @@ public final class FencedNumbers implements ProtectedResource {
                 case "SQLite" -> SqliteDialect.DDL;
                 case "PostgreSQL" -> PostgresDialect.DDL;
                 case "MariaDB" -> MariaDbDialect.DDL;
+                case "MySQL" -> MySqlDialect.MYSQL_DDL;
                 default -> H2Dialect.DDL;
             };
             statement.execute(Dialect.ddl(ddl, "mortise_fence"));

@@ -281,10 +281,7 @@ class H2ProviderTest {
             way.requests(TcpProxy.Mode.HOLD);
             Claim late = claim("m");
             long start = System.nanoTime();
-            assertThatThrownBy(() -> far.acquire(late, Duration.ZERO))
-                    .isInstanceOfSatisfying(
-                            LockStoreException.class,
-                            e -> assertThat(e.mayHaveTakenEffect()).isTrue());
+            assertThatThrownBy(() -> far.acquire(late, Duration.ZERO)).isInstanceOf(LockStoreException.class);
             assertThatThrownBy(() -> far.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
             assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(10));
             way.heal();

@@ -92,7 +92,7 @@ final class H2Store extends TestStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        H2Provider.Url own = new H2Provider.Url(uri());
+        H2Provider.Url own = new H2Provider.Url(uri(), callTimeout);
         return new H2Dialect(
                 new ServerDialect.Source() {
                     @Override
@@ -110,6 +110,7 @@ final class H2Store extends TestStore {
                         return wrapping.apply(own.connect(nanos));
                     }
                 },
-                null);
+                null,
+                LockTable.DEFAULT);
     }
 }

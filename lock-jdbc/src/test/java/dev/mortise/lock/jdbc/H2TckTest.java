@@ -4,7 +4,6 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.Set;
 
 /** Locks in a table of H2 keep all rules of {@code docs/spec.md}. */
 class H2TckTest extends StoreTck {
@@ -14,10 +13,5 @@ class H2TckTest extends StoreTck {
                 "H2, a server",
                 environment -> new H2Server(environment),
                 (server, port) -> new H2Store(port, server.port()));
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.5");
     }
 }

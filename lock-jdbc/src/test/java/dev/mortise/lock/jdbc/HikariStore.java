@@ -30,10 +30,6 @@ final class HikariStore {
         pool.setUsername(store.options().get("user"));
         pool.setMinimumIdle(1);
         pool.setInitializationFailTimeout(-1);
-        // JdbcLocks requires the pool's own limits to be below the call timeout. 250 ms is HikariCP's minimum.
-        long limit = Math.max(250, context.callTimeout().toMillis() / 2);
-        pool.setConnectionTimeout(limit);
-        pool.setValidationTimeout(limit);
         String schema = store.options().getOrDefault("schema", url.substring(url.lastIndexOf('/') + 1));
         return JdbcLocks.table(pool, schema, context);
     }

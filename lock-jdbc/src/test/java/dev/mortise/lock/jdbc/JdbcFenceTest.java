@@ -259,7 +259,7 @@ class JdbcFenceTest {
         DatabaseMetaData metaData = (DatabaseMetaData) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {DatabaseMetaData.class}, (self, method, arguments) -> {
                     assertThat(method.getName()).isEqualTo("getDatabaseProductName");
-                    return "MySQL";
+                    return "Oracle";
                 });
         Connection other = (Connection) Proxy.newProxyInstance(
                 getClass().getClassLoader(),
@@ -271,6 +271,6 @@ class JdbcFenceTest {
                 });
         assertThatThrownBy(() -> fence.check(other, "account", 1))
                 .isInstanceOf(SQLFeatureNotSupportedException.class)
-                .hasMessageContaining("MySQL");
+                .hasMessageContaining("Oracle");
     }
 }

@@ -7,6 +7,7 @@ import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
 import java.nio.file.Path;
@@ -33,10 +34,8 @@ class JdbcProviderTest {
             assertThat(provider).isInstanceOf(JdbcProvider.class);
             assertThat(provider.schemes()).containsOnlyKeys("jdbc:sqlite");
             assertThat(provider.options())
-                    .extracting(Object::toString)
-                    .singleElement()
-                    .asString()
-                    .contains("strategy");
+                    .extracting(Option::name)
+                    .containsExactlyInAnyOrder("strategy", "table", "create-table");
         });
         assertThatThrownBy(() -> open("jdbc:postgresql://host/db", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)

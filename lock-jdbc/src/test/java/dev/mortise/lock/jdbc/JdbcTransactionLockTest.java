@@ -23,17 +23,22 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** The lock in the caller's transaction, on each database that has it, under the isolation that it has by default. */
 @ParameterizedClass
-@EnumSource(TransactionDatabase.Kind.class)
+@MethodSource("kinds")
 class JdbcTransactionLockTest {
+    static Stream<TransactionDatabase.Kind> kinds() {
+        return MySql.ifInTier(Stream.of(TransactionDatabase.Kind.values()));
+    }
+
     private static final Duration ONCE = Duration.ZERO;
     private static final Duration LONG = Duration.ofSeconds(60);
     private static final int ROUNDS = TestStore.times(4, 12);
@@ -176,21 +181,21 @@ class JdbcTransactionLockTest {
     @Test
     void aLostSessionLosesItsWrites() throws Exception {
         database.execute("CREATE TABLE counter (n INT)", "INSERT INTO counter VALUES (0)");
-        try (Connection c = begin()) {
-            lock.acquire(c, "counter");
-            execute(c, "UPDATE counter SET n = 1");
-            try (Connection next = begin()) {
-                Future<Boolean> waits = threads.submit(() -> lock.tryAcquire(next, "counter", LONG));
-                awaitWaiters(1);
-                database.kill(c);
-                assertThat(waits.get(60, TimeUnit.SECONDS)).isTrue();
-                assertThat(number(next, "SELECT n FROM counter")).isZero();
-                execute(next, "UPDATE counter SET n = n + 10");
-                next.commit();
-                assertThatThrownBy(() -> execute(c, "UPDATE counter SET n = 2")).isInstanceOf(SQLException.class);
-                assertThat(number(next, "SELECT n FROM counter")).isEqualTo(10);
-                next.rollback();
-            }
+        // Closed after the test, because a driver may fail to close a killed connection.
+        Connection c = begin();
+        lock.acquire(c, "counter");
+        execute(c, "UPDATE counter SET n = 1");
+        try (Connection next = begin()) {
+            Future<Boolean> waits = threads.submit(() -> lock.tryAcquire(next, "counter", LONG));
+            awaitWaiters(1);
+            database.kill(c);
+            assertThat(waits.get(60, TimeUnit.SECONDS)).isTrue();
+            assertThat(number(next, "SELECT n FROM counter")).isZero();
+            execute(next, "UPDATE counter SET n = n + 10");
+            next.commit();
+            assertThatThrownBy(() -> execute(c, "UPDATE counter SET n = 2")).isInstanceOf(SQLException.class);
+            assertThat(number(next, "SELECT n FROM counter")).isEqualTo(10);
+            next.rollback();
         }
     }
 

@@ -4,7 +4,6 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.Set;
 
 /** Locks of MariaDB's sessions keep all rules of {@code docs/spec.md}. */
 class MariaDbAdvisoryTckTest extends StoreTck {
@@ -14,10 +13,5 @@ class MariaDbAdvisoryTckTest extends StoreTck {
                 "MariaDB, named locks",
                 environment -> new MariaDbServer(environment),
                 (server, port) -> new MariaDbStore(server, port, "advisory"));
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.6");
     }
 }

@@ -28,7 +28,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -75,7 +74,7 @@ class MariaDbAdvisoryTest {
     // ---- The server's side
 
     private String key(String name) {
-        return MariaDbAdvisory.key(store.database, StoredLayout.encode(name));
+        return NamedLocks.key(store.database, LockTable.USUAL_NAME, StoredLayout.encode(name));
     }
 
     /** The session that has the name's key; 0 if none has. Seen over another connection. */
@@ -119,10 +118,13 @@ class MariaDbAdvisoryTest {
      */
     @Test
     void keysAreForEver() {
-        assertThat(MariaDbAdvisory.key("app", "invoice-42"))
+        assertThat(NamedLocks.key("app", LockTable.USUAL_NAME, "invoice-42"))
                 .isEqualTo("mortise_4fec7c7f1e3a391c799d3891002b0b352f794f33");
-        assertThat(MariaDbAdvisory.key("app", "a".repeat(1536))).hasSize(48).matches("[a-z0-9_]+");
-        assertThat(MariaDbAdvisory.key("app", "a")).isNotEqualTo(MariaDbAdvisory.key("appa", ""));
+        assertThat(NamedLocks.key("app", LockTable.USUAL_NAME, "a".repeat(1536)))
+                .hasSize(48)
+                .matches("[a-z0-9_]+");
+        assertThat(NamedLocks.key("app", LockTable.USUAL_NAME, "a"))
+                .isNotEqualTo(NamedLocks.key("appa", LockTable.USUAL_NAME, ""));
     }
 
     /** Two databases of a server do not exclude each other, though GET_LOCK is the whole server's. */
@@ -350,24 +352,5 @@ class MariaDbAdvisoryTest {
                     .until(() -> patient.release(claim));
         }
         assertThat(patient.renew(List.of(held)).live()).hasSize(1);
-    }
-
-    // ---- Bounds
-
-    /** No session left for a claim: a clear word within the patience; those held are renewed and released as before. */
-    @Test
-    void sessionsAreBounded() throws Exception {
-        LockBackend small = store.advisory(context(CALL_TIMEOUT), 2, UnaryOperator.identity());
-        Grant a = granted(small, claim("a"));
-        Grant b = granted(small, claim("b"));
-        assertThatThrownBy(() -> small.acquire(claim("c"), Duration.ofMillis(100)))
-                .isInstanceOfSatisfying(
-                        LockStoreException.class,
-                        e -> assertThat(e.mayHaveTakenEffect()).isFalse())
-                .hasMessageContaining("option sessions");
-        assertThat(small.renew(List.of(a, b)).live()).hasSize(2);
-        Future<Attempt> waiter = waiter(small, claim("c"));
-        assertThat(small.release(a.claim())).isTrue();
-        grant(waiter);
     }
 }

@@ -358,8 +358,9 @@ class MariaDbBusyTest {
                 killedAtRandom(each);
             }
             await().until(() -> advisory.number("SELECT IFNULL(IS_USED_LOCK('"
-                            + MariaDbAdvisory.key(advisory.database, "a") + "'), 0) + IFNULL(IS_USED_LOCK('"
-                            + MariaDbAdvisory.key(advisory.database, "b") + "'), 0)")
+                            + NamedLocks.key(advisory.database, LockTable.USUAL_NAME, "a")
+                            + "'), 0) + IFNULL(IS_USED_LOCK('"
+                            + NamedLocks.key(advisory.database, LockTable.USUAL_NAME, "b") + "'), 0)")
                     == 0);
         }
     }

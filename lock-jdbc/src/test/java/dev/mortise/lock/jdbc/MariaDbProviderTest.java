@@ -112,7 +112,7 @@ class MariaDbProviderTest {
             assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:mariadb", MariaDbAdvisory.GUARANTEES));
             assertThat(provider.options())
                     .extracting(Option::name)
-                    .containsExactlyInAnyOrder("strategy", "sessions", "user", "password");
+                    .containsExactlyInAnyOrder("strategy", "table", "create-table", "sessions", "user", "password");
         });
         for (var guarantees : List.of(MariaDbDialect.GUARANTEES, MariaDbAdvisory.GUARANTEES)) {
             assertThat(guarantees.exclusionSurvives())
@@ -232,12 +232,14 @@ class MariaDbProviderTest {
     void oddDatabase() {
         String database = "x`; DROP DATABASE " + store.database + "; -- ü'\"";
         server.sql("CREATE DATABASE `" + database.replace("`", "``") + "`");
-        MariaDbDialect dialect = new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), database);
+        MariaDbDialect dialect =
+                new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), database, LockTable.DEFAULT);
         LockBackend client = store.opened(TableBackend.open(dialect, context(CALL_TIMEOUT)));
         granted(client, claim("n"));
         assertThat(client.release(claim("n"))).isFalse();
         store.client();
-        assertThatThrownBy(() -> new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), ""))
+        assertThatThrownBy(() ->
+                        new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), "", LockTable.DEFAULT))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("database");
     }
@@ -338,7 +340,7 @@ class MariaDbProviderTest {
                         "SET GLOBAL binlog_format = 'STATEMENT'",
                         "SET GLOBAL binlog_format = 'MIXED'",
                         "binlog_format = 'MIXED'"),
-                List.of("SET GLOBAL tx_read_only = 1", "SET GLOBAL tx_read_only = 0", "tx_read_only = 0"),
+                List.of("SET GLOBAL tx_read_only = 1", "SET GLOBAL tx_read_only = 0", "set tx_read_only"),
                 List.of(
                         "CHANGE MASTER TO master_host = '127.0.0.1', master_port = 1, master_user = 'x'; START SLAVE",
                         "STOP SLAVE; RESET SLAVE ALL",
@@ -372,7 +374,7 @@ class MariaDbProviderTest {
         for (String version : List.of("10.5.29-MariaDB", "5.5.68-MariaDB", "8.4.3", "5.7.44-log", "")) {
             assertThatThrownBy(() -> MariaDbDialect.requireServer(with(good, "VERSION", version)))
                     .isInstanceOfSatisfying(
-                            Refusal.class, e -> assertThat(e.advice()).isEqualTo("use MariaDB 10.6 or later"));
+                            Refusal.class, e -> assertThat(e.advice()).startsWith("use MariaDB 10.6 or later"));
         }
         assertThatThrownBy(() -> MariaDbDialect.requireServer(with(with(good, "BEFORE", "1"), "AFTER", "1")))
                 .isInstanceOf(Refusal.class)

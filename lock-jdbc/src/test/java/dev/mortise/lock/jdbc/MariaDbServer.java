@@ -17,7 +17,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * A MariaDB server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket in
+ * A MariaDB or MySQL server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket in
  * that folder, and with the settings under which what is committed is on the disk. Its administrator {@code test} needs
  * no password; databases and users are made by the tests.
  */
@@ -27,16 +27,17 @@ public final class MariaDbServer implements DatabaseServer {
             "--skip-name-resolve",
             "--max-connections=200",
             "--innodb-buffer-pool-size=32M",
-            "--innodb-log-file-size=8M",
             // One a process is limited by the kernel, and several servers run here.
             "--innodb-use-native-aio=0",
             "--innodb-flush-log-at-trx-commit=1");
 
     private static MariaDbServer shared;
+    private static MariaDbServer sharedMySql;
 
     private final ServerProcess process = new ServerProcess();
     private final Path folder = process.folder();
     private final Path data;
+    private final boolean mysql;
     private final boolean root = System.getProperty("user.name").equals("root");
     private final List<String> settings;
     private final Map<String, String> environment;
@@ -49,12 +50,41 @@ public final class MariaDbServer implements DatabaseServer {
 
     /** With these variables in its environment, such as TZ. */
     MariaDbServer(Map<String, String> environment, String... settings) {
+        this(false, environment, settings);
+    }
+
+    /** A MySQL server instead. */
+    public static MariaDbServer mySql(Map<String, String> environment, String... settings) {
+        return new MariaDbServer(true, environment, settings);
+    }
+
+    static synchronized MariaDbServer sharedMySql() {
+        if (sharedMySql == null) {
+            sharedMySql = mySql(Map.of());
+        }
+        return sharedMySql;
+    }
+
+    boolean isMySql() {
+        return mysql;
+    }
+
+    String scheme() {
+        return mysql ? "jdbc:mysql" : "jdbc:mariadb";
+    }
+
+    private String program() {
+        return mysql ? MySql.program() : program("mariadbd");
+    }
+
+    private MariaDbServer(boolean mysql, Map<String, String> environment, String[] settings) {
+        this.mysql = mysql;
         this.environment = environment;
         this.settings = List.of(settings);
         try {
             forMysqlUser(folder);
             data = folder.resolve("data");
-            Template.copy(Path.of(program("mariadbd")), this::install, data);
+            Template.copy(Path.of(program()), mysql ? MySql::install : this::install, data);
             // Run by the server at each start, before it answers.
             Files.write(
                     folder.resolve("init.sql"),
@@ -125,7 +155,7 @@ public final class MariaDbServer implements DatabaseServer {
             port = Ports.free();
         }
         List<String> command = new ArrayList<>(List.of(
-                program("mariadbd"),
+                program(),
                 "--no-defaults",
                 "--datadir=" + data,
                 "--port=" + port,
@@ -135,8 +165,9 @@ public final class MariaDbServer implements DatabaseServer {
                 "--tmpdir=" + folder,
                 "--init-file=" + folder.resolve("init.sql")));
         if (root) {
-            command.add("--user=mysql");
+            command.add(mysql ? "--user=root" : "--user=mysql");
         }
+        command.addAll(mysql ? MySql.SETTINGS : List.of("--innodb-log-file-size=8M"));
         command.addAll(SETTINGS);
         command.addAll(settings);
         ProcessBuilder builder = new ProcessBuilder(command);
@@ -163,7 +194,7 @@ public final class MariaDbServer implements DatabaseServer {
 
     /** Without user and options. */
     public String url(String database) {
-        return "jdbc:mariadb://127.0.0.1:" + port + "/" + database;
+        return scheme() + "://127.0.0.1:" + port + "/" + database;
     }
 
     /** The administrator's connection, to the database {@code test}. */

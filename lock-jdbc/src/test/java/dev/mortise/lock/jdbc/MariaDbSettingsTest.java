@@ -140,14 +140,9 @@ class MariaDbSettingsTest {
             assertThat(until - System.currentTimeMillis()).isBetween(25_000L, 31_000L);
             assertThat(grant.token() / 1000 - System.currentTimeMillis()).isBetween(-10_000L, 1_000L);
             LockBackend advisory = open("", "advisory");
-            assertThatThrownBy(() -> granted(advisory, claim("n")))
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("strategy table")
-                    .hasMessageContaining("strategy advisory");
+            assertThat(TestStore.acquire(advisory, claim("n"))).isEmpty();
             granted(advisory, claim("m"));
-            assertThatThrownBy(() -> granted(client, claim("m")))
-                    .hasMessageContaining("strategy table")
-                    .hasMessageContaining("strategy advisory");
+            assertThat(TestStore.acquire(client, claim("m"))).isEmpty();
         } finally {
             TimeZone.setDefault(before);
         }
@@ -245,7 +240,7 @@ class MariaDbSettingsTest {
         LockBackend client = open("", "table");
         granted(client, claim("a"));
         granted(client, claim("b"));
-        MariaDbDialect.Texts texts = new MariaDbDialect.Texts(store.database, "table");
+        MariaDbSql texts = new MariaDbSql(store.database, LockTable.USUAL_NAME, "table", false);
         for (String sql : List.of(texts.renew, texts.ended)) {
             List<List<String>> rows = server.rows("EXPLAIN " + sql.replace("?", "'[[\"a\", \"owner\", 1]]'")).stream()
                     .filter(row -> "l".equals(row.get(2)))

@@ -13,7 +13,7 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
-/** A database of its own in a MariaDB server. */
+/** A database of its own in a MariaDB or MySQL server. */
 final class MariaDbStore extends TestStore {
     private static final AtomicInteger DATABASES = new AtomicInteger();
     private static final AtomicInteger USERS = new AtomicInteger();
@@ -44,7 +44,7 @@ final class MariaDbStore extends TestStore {
 
     @Override
     BackendProvider provider() {
-        return new MariaDbProvider();
+        return server.isMySql() ? new MySqlProvider() : new MariaDbProvider();
     }
 
     @Override
@@ -53,7 +53,7 @@ final class MariaDbStore extends TestStore {
     }
 
     private String url() {
-        return "jdbc:mariadb://127.0.0.1:" + port + "/" + database;
+        return server.scheme() + "://127.0.0.1:" + port + "/" + database;
     }
 
     StoreUri uri(Map<String, String> more) {
@@ -108,18 +108,24 @@ final class MariaDbStore extends TestStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        return new MariaDbDialect(source(callTimeout, wrapping), null);
+        ServerDialect.Source source = source(callTimeout, wrapping);
+        return server.isMySql()
+                ? new MySqlDialect(source, null, LockTable.DEFAULT)
+                : new MariaDbDialect(source, null, LockTable.DEFAULT);
     }
 
     @Override
     LockBackend open(BackendContext context, UnaryOperator<Connection> wrapping) {
-        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, 50, wrapping);
+        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, SESSIONS, wrapping);
     }
 
     /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
-        return opened(
-                AdvisoryBackend.open(new MariaDbAdvisory(source(context.callTimeout(), wrapping)), context, sessions));
+        ServerDialect.Source source = source(context.callTimeout(), wrapping);
+        AdvisoryDialect dialect = server.isMySql()
+                ? new MySqlAdvisory(source, LockTable.DEFAULT)
+                : new MariaDbAdvisory(source, LockTable.DEFAULT);
+        return opened(AdvisoryBackend.open(dialect, context, sessions));
     }
 
     /** Connections of our own, wrapped. */

@@ -3,7 +3,6 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.Set;
 
 /** Locks in a table of MariaDB keep all rules of {@code docs/spec.md}. */
 class MariaDbTckTest extends StoreTck {
@@ -13,10 +12,5 @@ class MariaDbTckTest extends StoreTck {
                 "MariaDB, rows",
                 environment -> new MariaDbServer(environment),
                 (server, port) -> new MariaDbStore(server, port, "table"));
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.5");
     }
 }

@@ -9,6 +9,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
@@ -207,16 +208,12 @@ class PgBouncerTest {
         }
     }
 
-    /** A bouncer that takes no start-up options says so, in words that lead to its setting. */
-    @ParameterizedTest
-    @ValueSource(strings = {"session", "transaction", "statement"})
-    void startUpOptionsAreNotTaken(String mode) throws Exception {
-        try (PgBouncer bouncer = new PgBouncer(server, "pool_mode = " + mode)) {
-            assertThatThrownBy(() -> through(bouncer, "refused"))
-                    .isInstanceOfSatisfying(
-                            LockStoreException.class,
-                            e -> assertThat(e.mayHaveTakenEffect()).isFalse())
-                    .hasMessageContaining("ignore_startup_parameters = extra_float_digits,options");
+    @Test
+    void anUnmodifiedSessionPoolServes() throws Exception {
+        try (PgBouncer bouncer = new PgBouncer(server, "pool_mode = session");
+                LockBackend client = through(bouncer, "unmodified")) {
+            Grant grant = TestStore.granted(client, TestStore.claim("unmodified"));
+            assertThat(client.release(grant.claim())).isTrue();
         }
     }
 }

@@ -67,6 +67,7 @@ class PostgresAdvisoryStatementsTest {
                             }
                         },
                         store.schema,
+                        LockTable.DEFAULT,
                         CALL_TIMEOUT),
                 context(CALL_TIMEOUT),
                 50));
@@ -160,7 +161,7 @@ class PostgresAdvisoryStatementsTest {
         release.start();
         assertThat(client.acquire(claim("n"), Duration.ofSeconds(20)).grant()).isPresent();
         release.join();
-        assertCost(4, 6, true);
+        assertCost(4, 7, true);
     }
 
     /** Sessions are used again: a hundred locks one after the other need one, and claims side by side one each. */

@@ -4,7 +4,6 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.Set;
 
 /** Advisory locks of PostgreSQL keep all rules of {@code docs/spec.md}. */
 class PostgresAdvisoryTckTest extends StoreTck {
@@ -14,10 +13,5 @@ class PostgresAdvisoryTckTest extends StoreTck {
                 "PostgreSQL, advisory locks",
                 environment -> new PostgresServer(environment),
                 (server, port) -> new PostgresStore(server, port, "advisory"));
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.4", "8.6");
     }
 }

@@ -64,7 +64,8 @@ class PostgresProviderTest {
             assertThat(provider.schemes()).containsOnlyKeys("jdbc:postgresql");
             assertThat(provider.options())
                     .extracting(Option::name)
-                    .containsExactlyInAnyOrder("strategy", "schema", "sessions", "user", "password");
+                    .containsExactlyInAnyOrder(
+                            "strategy", "table", "create-table", "schema", "sessions", "user", "password");
         });
         assertThat(new JdbcProvider().schemes()).containsOnlyKeys("jdbc:sqlite");
     }

@@ -112,18 +112,19 @@ final class PostgresStore extends TestStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        return new PostgresDialect(source(callTimeout, wrapping), schema);
+        return new PostgresDialect(source(callTimeout, wrapping), schema, LockTable.DEFAULT);
     }
 
     @Override
     LockBackend open(BackendContext context, UnaryOperator<Connection> wrapping) {
-        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, 50, wrapping);
+        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, SESSIONS, wrapping);
     }
 
     /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         return opened(AdvisoryBackend.open(
-                new PostgresAdvisory(source(context.callTimeout(), wrapping), schema, context.callTimeout()),
+                new PostgresAdvisory(
+                        source(context.callTimeout(), wrapping), schema, LockTable.DEFAULT, context.callTimeout()),
                 context,
                 sessions));
     }

@@ -3,7 +3,6 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.Set;
 
 /** Locks in a table of PostgreSQL keep all rules of {@code docs/spec.md}. */
 class PostgresTckTest extends StoreTck {
@@ -13,10 +12,5 @@ class PostgresTckTest extends StoreTck {
                 "PostgreSQL, rows",
                 environment -> new PostgresServer(environment),
                 (server, port) -> new PostgresStore(server, port, "table"));
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of("8.5");
     }
 }

@@ -12,26 +12,30 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The fence in MariaDB and H2, under each isolation that the caller's transaction may have. */
+/** The fence in MariaDB, MySQL and H2, under each isolation that the caller's transaction may have. */
 @ParameterizedClass
-@EnumSource(
-        value = TestStore.Kind.class,
-        names = {"MARIADB", "H2"})
+@MethodSource("kinds")
 class ServersFenceTest {
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching("MARIADB|MYSQL|H2");
+    }
+
     @Parameter
     TestStore.Kind kind;
 
@@ -42,7 +46,7 @@ class ServersFenceTest {
     @BeforeEach
     void open() throws SQLException {
         store = kind.open(Path.of(""));
-        store.change(Dialect.ddl(kind == TestStore.Kind.H2 ? H2Dialect.DDL : MariaDbDialect.DDL, "mortise_fence"));
+        store.change(Dialect.ddl(kind.name().toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
         store.change("CREATE TABLE account (cents bigint NOT NULL)");
         store.change("INSERT INTO account VALUES (0)");
     }
@@ -185,7 +189,7 @@ class ServersFenceTest {
             s.executeUpdate("UPDATE account SET cents = 1");
             assertThatThrownBy(() -> fence.check(c, "account", 1))
                     .isInstanceOf(SQLException.class)
-                    .satisfies(e -> assertThat(String.valueOf(e.getMessage()).toLowerCase(java.util.Locale.ROOT))
+                    .satisfies(e -> assertThat(String.valueOf(e.getMessage()).toLowerCase(Locale.ROOT))
                             .contains("mortise_fence"));
             c.rollback();
         }

@@ -31,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -39,13 +40,17 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The contract of LockBackend, sentence by sentence. */
 @ParameterizedClass
-@EnumSource(value = TestStore.Kind.class, mode = EnumSource.Mode.MATCH_NONE, names = ".*ADVISORY")
+@MethodSource("kinds")
 class TableBackendTest {
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching("(?!.*ADVISORY).*");
+    }
+
     @Parameter
     TestStore.Kind kind;
 
@@ -577,11 +582,11 @@ class TableBackendTest {
 
     // ---- format
 
-    /** A row of another format or strategy is refused by acquire, holder and adopt, with both named; it is not touched. */
+    /** A row of another format or an unknown strategy is refused by acquire, holder and adopt, with both named; it is not touched. */
     @Test
     void otherFormatsAreRefused() throws SQLException {
         Grant held = granted(a, claim(NAME));
-        for (String foreign : List.of("format = 2", "strategy = 'advisory'")) {
+        for (String foreign : List.of("format = 2", "strategy = 'future'")) {
             store.change("UPDATE mortise_lock SET owner = NULL, format = 1, strategy = 'table'");
             store.change("UPDATE mortise_lock SET " + foreign);
             for (ThrowingCallable call : List.<ThrowingCallable>of(
@@ -595,7 +600,7 @@ class TableBackendTest {
                                 e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                         .hasMessageContaining("format 1")
                         .hasMessageContaining("strategy table")
-                        .hasMessageContaining(foreign.startsWith("format") ? "format 2" : "strategy advisory")
+                        .hasMessageContaining(foreign.startsWith("format") ? "format 2" : "strategy future")
                         .hasMessageContaining("same version");
             }
             store.change("UPDATE mortise_lock SET owner = ?", held.owner());

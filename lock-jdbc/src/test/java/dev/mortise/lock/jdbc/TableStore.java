@@ -250,12 +250,7 @@ final class TableStore implements Store, Faults {
 
     @Override
     public Map<String, String> options() {
-        Map<String, String> options = new LinkedHashMap<>();
-        for (String option : table.arguments().subList(1, table.arguments().size())) {
-            String[] parts = option.split("=", 2);
-            options.put(parts[0], parts[1]);
-        }
-        return options;
+        return table.options(Map.of());
     }
 
     @Override

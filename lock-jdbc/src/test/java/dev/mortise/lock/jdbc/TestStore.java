@@ -21,10 +21,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /** A store of a test's own, the clients of a test, and an administrator who acts behind their backs. */
 abstract class TestStore implements AutoCloseable {
@@ -60,6 +63,18 @@ abstract class TestStore implements AutoCloseable {
                 return new MariaDbStore(MariaDbServer.shared(), "advisory");
             }
         },
+        MYSQL {
+            @Override
+            TestStore open(Path folder) {
+                return new MariaDbStore(MariaDbServer.sharedMySql(), "table");
+            }
+        },
+        MYSQL_ADVISORY {
+            @Override
+            TestStore open(Path folder) {
+                return new MariaDbStore(MariaDbServer.sharedMySql(), "advisory");
+            }
+        },
         H2 {
             @Override
             TestStore open(Path folder) {
@@ -68,9 +83,16 @@ abstract class TestStore implements AutoCloseable {
         };
 
         abstract TestStore open(Path folder);
+
+        /** The kinds of this tier whose names match. */
+        static Stream<Kind> matching(String regex) {
+            return MySql.ifInTier(Stream.of(values()))
+                    .filter(kind -> kind.name().matches(regex));
+        }
     }
 
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+    static final int SESSIONS = Integer.parseInt(ServerOptions.SESSIONS.fallback());
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();
 
@@ -121,6 +143,21 @@ abstract class TestStore implements AutoCloseable {
 
     LockBackend client(Duration callTimeout) {
         return opened(provider().open(uri(), context(callTimeout)));
+    }
+
+    /** The store's options, with these over them. */
+    Map<String, String> options(Map<String, String> more) {
+        Map<String, String> options = new TreeMap<>();
+        for (String option : arguments().subList(1, arguments().size())) {
+            String[] parts = option.split("=", 2);
+            options.put(parts[0], parts[1]);
+        }
+        options.putAll(more);
+        return options;
+    }
+
+    LockBackend client(Map<String, String> more) {
+        return opened(provider().open(StoreUri.parse(arguments().get(0), options(more)), context(CALL_TIMEOUT)));
     }
 
     /** A client whose connections are wrapped. */

@@ -25,12 +25,23 @@ abstract class TransactionDatabase implements AutoCloseable {
         MARIADB {
             @Override
             TransactionDatabase open() throws SQLException {
-                return new MariaDb();
+                return new MariaDb(MariaDbServer.shared());
             }
 
             @Override
             boolean serves(int isolation, boolean readsBefore) {
                 return isolation != Connection.TRANSACTION_REPEATABLE_READ || !readsBefore;
+            }
+        },
+        MYSQL {
+            @Override
+            TransactionDatabase open() throws SQLException {
+                return new MariaDb(MariaDbServer.sharedMySql());
+            }
+
+            @Override
+            boolean serves(int isolation, boolean readsBefore) {
+                return MARIADB.serves(isolation, readsBefore);
             }
         },
         H2 {
@@ -166,12 +177,13 @@ abstract class TransactionDatabase implements AutoCloseable {
 
     /** A database of its own. */
     private static final class MariaDb extends TransactionDatabase {
-        private final MariaDbServer server = MariaDbServer.shared();
+        private final MariaDbServer server;
         private final String name = "t" + NUMBERS.incrementAndGet();
 
-        MariaDb() throws SQLException {
+        MariaDb(MariaDbServer server) throws SQLException {
+            this.server = server;
             server.sql("CREATE DATABASE " + name);
-            execute(Dialect.ddl("mariadb.sql", "mortise_transaction_lock"), "CREATE TABLE nobodys (n INT)");
+            execute(Dialect.ddl(ddl(), "mortise_transaction_lock"), "CREATE TABLE nobodys (n INT)");
         }
 
         @Override
@@ -186,13 +198,18 @@ abstract class TransactionDatabase implements AutoCloseable {
 
         @Override
         List<String> settings() {
-            return List.of("innodb_lock_wait_timeout = 1", "lock_wait_timeout = 1", "max_statement_time = 0.9");
+            return List.of(
+                    "innodb_lock_wait_timeout = 1",
+                    "lock_wait_timeout = 1",
+                    server.isMySql() ? "max_execution_time = 900" : "max_statement_time = 0.9");
         }
 
         @Override
         List<String> questions() {
             return List.of(
-                    "SELECT @@innodb_lock_wait_timeout", "SELECT @@lock_wait_timeout", "SELECT @@max_statement_time");
+                    "SELECT @@innodb_lock_wait_timeout",
+                    "SELECT @@lock_wait_timeout",
+                    server.isMySql() ? "SELECT @@max_execution_time" : "SELECT @@max_statement_time");
         }
 
         @Override
@@ -206,7 +223,7 @@ abstract class TransactionDatabase implements AutoCloseable {
 
         @Override
         String ddl() {
-            return "mariadb.sql";
+            return server.isMySql() ? "mysql.sql" : "mariadb.sql";
         }
 
         @Override

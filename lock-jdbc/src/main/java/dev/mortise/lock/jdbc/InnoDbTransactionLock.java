@@ -1,0 +1,174 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.SLICE;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.TABLE;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.execute;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.explained;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.left;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.pause;
+
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.sql.Statement;
+import java.util.concurrent.TimeUnit;
+
+/** One call of {@link JdbcTransactionLock} on MariaDB or MySQL: locks the name's row. */
+final class InnoDbTransactionLock {
+    private static final int DEADLOCK = 1213;
+    private static final int LOCK_TIMEOUT = 1205;
+    private static final int NOWAIT = 3572;
+    private static final int NO_TABLE = 1146;
+    private static final int NO_VARIABLE = 1193;
+
+    /**
+     * Makes the row, or locks it, in one: SELECT … FOR UPDATE of a row that is not there locks the gap, so that two who do
+     * that and then make it wait for each other; INSERT IGNORE takes a shared lock at first, with the same end. Writes
+     * nothing if the row is there.
+     */
+    private static final String UPSERT =
+            "INSERT INTO " + TABLE + " (name) VALUES (?) ON DUPLICATE KEY UPDATE name = name";
+
+    private final Connection transaction;
+    private final String name;
+    private final long end;
+    private final boolean mysql;
+
+    /** Whether nothing was done in this transaction before. */
+    private final boolean first;
+
+    /** Refuses a transaction or a server in which the lock would not protect. */
+    InnoDbTransactionLock(Connection transaction, String name, long end) throws SQLException {
+        this.transaction = transaction;
+        this.name = name;
+        this.end = end;
+        // Either driver can be connected to either server.
+        mysql = !transaction.getMetaData().getDatabaseProductVersion().contains("MariaDB");
+        first = isFirst();
+    }
+
+    boolean tryAcquire() throws SQLException, InterruptedException {
+        while (true) {
+            long seconds = Math.max(0, TimeUnit.NANOSECONDS.toSeconds(Math.min(left(end), SLICE)));
+            boolean waited = seconds > 0;
+            try {
+                lock(seconds);
+                return true;
+            } catch (SQLException e) {
+                // When the row's creator rolls back, others who wait for it can deadlock once. The server then has
+                // rolled
+                // back one of their transactions, in which there was nothing yet.
+                boolean deadlock = first && e.getErrorCode() == DEADLOCK;
+                if (e.getErrorCode() != LOCK_TIMEOUT && e.getErrorCode() != NOWAIT && !deadlock) {
+                    throw explained(
+                            e, e.getErrorCode() == NO_TABLE, mysql ? MySqlDialect.MYSQL_DDL : MariaDbDialect.DDL);
+                }
+                waited &= !deadlock;
+            }
+            try {
+                if (left(end) <= 0) {
+                    undoNothing();
+                    return false;
+                }
+                if (Thread.interrupted()) {
+                    throw new InterruptedException();
+                }
+                if (!waited) {
+                    pause(end);
+                }
+            } catch (InterruptedException e) {
+                undoNothing();
+                throw e;
+            }
+        }
+    }
+
+    /** Both servers wait for whole seconds. */
+    private void lock(long seconds) throws SQLException {
+        if (!mysql) {
+            run("SET STATEMENT innodb_lock_wait_timeout = " + seconds + ", lock_wait_timeout = " + seconds
+                    + ", max_statement_time = 0 FOR " + UPSERT);
+            return;
+        }
+        long wait = Math.max(1, seconds);
+        execute(
+                transaction,
+                "SET @mortise_row_wait = @@SESSION.innodb_lock_wait_timeout, @mortise_table_wait = @@SESSION.lock_wait_timeout,"
+                        + " SESSION innodb_lock_wait_timeout = " + wait + ", SESSION lock_wait_timeout = " + wait);
+        try {
+            // MySQL's upsert waits for at least a second, so without patience it is only used for a missing row.
+            if (seconds == 0) {
+                if (run("SELECT name FROM " + TABLE + " WHERE name = ? FOR UPDATE NOWAIT")) {
+                    return;
+                }
+                // Gives up the gap lock.
+                undoNothing();
+            }
+            run(UPSERT);
+        } finally {
+            if (!transaction.isClosed()) {
+                execute(
+                        transaction,
+                        "SET SESSION innodb_lock_wait_timeout = @mortise_row_wait,"
+                                + " SESSION lock_wait_timeout = @mortise_table_wait");
+            }
+        }
+    }
+
+    /** Returns whether it found a row. */
+    private boolean run(String sql) throws SQLException {
+        try (PreparedStatement statement = transaction.prepareStatement(sql)) {
+            statement.setString(1, name);
+            return statement.execute() && statement.getResultSet().next();
+        }
+    }
+
+    /** So that there is no transaction, as before, and the next try is the first statement again. */
+    private void undoNothing() throws SQLException {
+        if (first) {
+            execute(transaction, "ROLLBACK");
+        }
+    }
+
+    private boolean isFirst() throws SQLException {
+        String state = mysql
+                ? "SELECT " + MySqlDialect.isInTransaction(transaction) + ", @@transaction_isolation"
+                : "SELECT @@in_transaction, @@tx_isolation";
+        try (Statement statement = transaction.createStatement();
+                ResultSet row = withGalera(statement, state + ", @@innodb_rollback_on_timeout")) {
+            row.next();
+            boolean isFirst = !row.getBoolean(1);
+            if (row.getMetaData().getColumnCount() > 3 && row.getBoolean(4)) {
+                throw new SQLFeatureNotSupportedException(
+                        "this server is a node of a Galera cluster, on which a row lock"
+                                + " excludes nobody at the other nodes; use a lease in another store");
+            }
+            if (!isFirst && row.getString(2).equals("REPEATABLE-READ")) {
+                throw new IllegalStateException(
+                        "the isolation is REPEATABLE READ and the transaction has begun: what is"
+                                + " read after the lock could be from before it; take the lock as the first statement, or call"
+                                + " setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the transaction");
+            }
+            if (!isFirst && row.getBoolean(3)) {
+                throw new IllegalStateException(
+                        "the transaction has begun, and with innodb_rollback_on_timeout a try that"
+                                + " fails would undo it: take the lock as the first statement");
+            }
+            return isFirst;
+        }
+    }
+
+    private static ResultSet withGalera(Statement statement, String query) throws SQLException {
+        try {
+            return statement.executeQuery(query + ", @@wsrep_on");
+        } catch (SQLException e) {
+            if (e.getErrorCode() != NO_VARIABLE) {
+                throw e;
+            }
+            // Built without Galera.
+            return statement.executeQuery(query);
+        }
+    }
+}

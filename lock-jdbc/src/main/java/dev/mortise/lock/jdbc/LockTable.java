@@ -1,0 +1,49 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.spi.StoreUri;
+
+/**
+ * The name of the lock table, and whether a client creates it.
+ *
+ * @param name a plain SQL identifier, whose case each database treats as it does without quotes
+ */
+record LockTable(String name, boolean create) {
+    /** As in the shipped DDL. */
+    static final String USUAL_NAME = "mortise_lock";
+
+    static final Option<String> NAME =
+            Option.text("table", USUAL_NAME, "The lock table; the same for all clients that share locks.");
+    static final Option<Boolean> CREATE =
+            Option.flag("create-table", true, "Whether to create the lock table if it is missing.");
+
+    static final LockTable DEFAULT = new LockTable(USUAL_NAME, true);
+
+    LockTable {
+        if (!name.matches("[A-Za-z_]\\w{0,62}")) {
+            throw new IllegalArgumentException(
+                    "option table must be 1 to 63 letters, digits and underscores, not starting"
+                            + " with a digit, and without a schema or database: " + Claim.printable(name));
+        }
+    }
+
+    static LockTable of(StoreUri uri) {
+        return new LockTable(uri.get(NAME), uri.get(CREATE));
+    }
+
+    /**
+     * The statement that creates the missing table, or a refusal if this client must not.
+     *
+     * @param qualified the table as statements name it
+     */
+    String ddl(String resource, String qualified) throws Refusal {
+        if (!create) {
+            throw new Refusal(
+                    "the table " + qualified + " does not exist, and create-table is false",
+                    "create it first, with the statement for " + USUAL_NAME + " in the shipped " + resource,
+                    null);
+        }
+        return Dialect.ddl(resource, USUAL_NAME).replace("EXISTS " + USUAL_NAME, "EXISTS " + qualified);
+    }
+}

@@ -1,0 +1,269 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** MySQL 8 and later: {@link MariaDbDialect} without RETURNING and SET STATEMENT. */
+class MySqlDialect extends MariaDbDialect {
+    static final String MYSQL_DDL = "mysql.sql";
+    static final String MYSQL_DRIVER_TYPE = "com.mysql.cj.jdbc.JdbcConnection";
+
+    private static final int DUPLICATE_KEY = 1062;
+    private static final int TRANSACTION_IN_PROGRESS = 1568;
+    private static final int IDLE_DISCONNECT = 4031;
+
+    /** The session variables that our statements depend on. Lock waits are in whole seconds, and at least one. */
+    private static final Map<String, String> SETTINGS = new TreeMap<>(Map.of(
+            "time_zone", "'+00:00'",
+            "transaction_isolation", "'READ-COMMITTED'",
+            "innodb_lock_wait_timeout", "1",
+            "lock_wait_timeout", "1",
+            "max_execution_time", "0",
+            "sql_safe_updates", "0",
+            "sql_select_limit", "18446744073709551615"));
+
+    private static final String APPLY = eachSetting(name -> "SESSION " + name + " = " + SETTINGS.get(name));
+    private static final String SAVE = eachSetting(name -> "@mortise_" + name + " = @@SESSION." + name);
+    private static final String RESTORE = eachSetting(name -> "SESSION " + name + " = @mortise_" + name);
+
+    private static final String VARIABLES = "SHOW SESSION VARIABLES WHERE Variable_name IN ('version', 'wsrep_on',"
+            + " 'read_only', 'innodb_read_only', 'transaction_read_only', 'innodb_flush_log_at_trx_commit',"
+            + " 'innodb_doublewrite', 'innodb_flush_method', 'log_bin', 'sync_binlog', 'binlog_format',"
+            + " 'group_replication_group_name', 'group_replication_single_primary_mode')";
+
+    private static final String CLOCK_AND_DATABASE =
+            "SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
+                    + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)";
+
+    private volatile @Nullable MySqlSql sql;
+
+    /** The strategy {@code table}. */
+    MySqlDialect(Source source, @Nullable String database, LockTable lockTable) {
+        super(source, database, lockTable);
+    }
+
+    MySqlDialect(Source source, LockTable lockTable, String strategy, Guarantees whenDurable, Guarantees whenNot) {
+        super(source, null, lockTable, strategy, whenDurable, whenNot);
+    }
+
+    private static String eachSetting(UnaryOperator<String> assignment) {
+        return SETTINGS.keySet().stream().map(assignment).collect(Collectors.joining(", "));
+    }
+
+    @Override
+    final String product() {
+        return "MySQL";
+    }
+
+    @Override
+    final String ddl() {
+        return MYSQL_DDL;
+    }
+
+    @Override
+    final Map<String, String> checkServer(Connection connection, long end) throws SQLException {
+        Map<String, String> is = new TreeMap<>();
+        try (Statement statement = connection.createStatement()) {
+            if (source.own()) {
+                statement.execute("SET " + APPLY + ", SESSION autocommit = 1");
+            }
+            for (String query : List.of(VARIABLES, CLOCK_AND_DATABASE)) {
+                try (ResultSet rows = statement.executeQuery(query)) {
+                    while (rows.next()) {
+                        is.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
+                    }
+                }
+            }
+        }
+        requireMySql(is);
+        return is;
+    }
+
+    static void requireMySql(Map<String, String> is) throws Refusal {
+        String version = is.getOrDefault("VERSION", "");
+        if (version.contains("MariaDB")) {
+            throw new Refusal("the server is " + version, "use jdbc:mariadb: with MariaDB's driver", null);
+        }
+        if (!version.matches("([89]|\\d{2,})\\..*") || version.matches("(?i).*(tidb|vitess).*")) {
+            throw new Refusal("the server is " + version, "use MySQL 8.4 or later", null);
+        }
+        if (!is.getOrDefault("GROUP_REPLICATION_GROUP_NAME", "").isEmpty()
+                && "OFF".equals(is.get("GROUP_REPLICATION_SINGLE_PRIMARY_MODE"))) {
+            throw new Refusal(
+                    "this server is one of several primaries of a replication group, each with its own clock and locks",
+                    "use a group in single-primary mode",
+                    null);
+        }
+        requireSettings(is);
+    }
+
+    /** {@link #checkServer} has done it. */
+    @Override
+    final void settle(Connection connection, Map<String, String> is) {}
+
+    @Override
+    final String limited(String statement, long millis) {
+        return statement;
+    }
+
+    @Override
+    final PlainSession session(Connection connection) {
+        return new MySqlSession(connection);
+    }
+
+    /** MySQL has no variable for this, but refuses to change the next transaction during one. Our statement is the next. */
+    static boolean isInTransaction(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute("SET TRANSACTION READ WRITE");
+            return false;
+        } catch (SQLException e) {
+            if (e.getErrorCode() != TRANSACTION_IN_PROGRESS) {
+                throw e;
+            }
+            return true;
+        }
+    }
+
+    /** Applies our settings to a borrowed connection for one call. */
+    private final class MySqlSession extends PlainSession {
+        private boolean changed;
+
+        MySqlSession(Connection connection) {
+            super(connection, source.own());
+        }
+
+        @Override
+        void requireNoTransaction() throws SQLException {
+            if (isInTransaction(connection)) {
+                endPoolsTransaction(connection, MYSQL_DRIVER_TYPE);
+            }
+        }
+
+        @Override
+        void borrow() throws SQLException {
+            super.borrow();
+            execute("SET " + SAVE + ", " + APPLY);
+            changed = true;
+        }
+
+        @Override
+        void restore() throws SQLException {
+            try {
+                if (changed) {
+                    execute("SET " + RESTORE);
+                }
+            } catch (SQLException e) {
+                // The application must not get it with our time zone and isolation.
+                connection.abort(Runnable::run);
+                throw e;
+            }
+        }
+
+        private void execute(String set) throws SQLException {
+            try (Statement statement = connection.createStatement()) {
+                statement.execute(set);
+            }
+        }
+    }
+
+    @Override
+    public final boolean isBroken(SQLException e) {
+        return super.isBroken(e) || e.getErrorCode() == IDLE_DISCONNECT;
+    }
+
+    /** A wait for a row takes a second. */
+    @Override
+    public final long leastNanos() {
+        return TimeUnit.MILLISECONDS.toNanos(1200);
+    }
+
+    final MySqlSql sql() {
+        MySqlSql known = sql;
+        if (known == null) {
+            known = new MySqlSql(texts(), strategy());
+            sql = known;
+        }
+        return known;
+    }
+
+    @Override
+    public final Statements statements() {
+        return sql().statements;
+    }
+
+    @Override
+    public final String acquireAtOnce() {
+        return statements().acquire();
+    }
+
+    @Override
+    public final Object[] acquireParameters(String name, String owner, long lease) {
+        return new Object[] {owner, owner, lease, name, owner};
+    }
+
+    @Override
+    public final @Nullable Long acquire(Connected db, String update, String name, String owner, long lease)
+            throws SQLException {
+        Long token = db.updateWithId(update, acquireParameters(name, owner, lease));
+        return token != null ? token : insert(db, name, owner, lease);
+    }
+
+    /** Returns null if the row exists. */
+    final @Nullable Long insert(Connected db, String name, String owner, long lease) throws SQLException {
+        try {
+            return db.updateWithId(sql().insert, name, owner, lease, lease, name);
+        } catch (SQLException e) {
+            if (e.getErrorCode() != DUPLICATE_KEY) {
+                throw e;
+            }
+            return null;
+        }
+    }
+
+    @Override
+    public final @Nullable Long adopt(Connected db, String name, Grant held, String heir, long lease)
+            throws SQLException {
+        return db.updateWithId(statements().adopt(), heir, heir, lease, name, held.owner(), held.token(), heir);
+    }
+
+    @Override
+    public final void clamp(Connected db, String name, String owner) throws SQLException {
+        db.update(statements().clamp(), name, owner);
+    }
+
+    @Override
+    final boolean clearEnded(Connected db, String name, String owner) throws SQLException {
+        db.update(statements().release(), name, owner);
+        return false;
+    }
+
+    @Override
+    public final Query renew(List<Grant> grants) {
+        return new Query(sql().renew, List.of(json(grants)));
+    }
+
+    /** The write cannot name its rows, so this reads those whose lease began after it was sent. */
+    @Override
+    public final <T> List<T> renew(Connected db, List<Grant> grants, Connected.Reader<T> reader) throws SQLException {
+        long before = db.query(MySqlSql.CLOCK, row -> row.getLong(1)).get(0);
+        Query write = renew(grants);
+        db.update(write.sql(), write.parameters().toArray());
+        return db.query(sql().renewed, reader, write.parameters().get(0), before);
+    }
+
+    /** {@link JdbcFence}: in resource, token, token. {@link #NEWEST} then reads the row. */
+    static final String RAISE_FENCE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
+            + " ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)";
+}

@@ -1,0 +1,43 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ServerOptions.USER;
+
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.BackendProvider;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.spi.StoreUri;
+import java.util.List;
+import java.util.Map;
+
+/** Opens locks in a MySQL database: {@code jdbc:mysql://host/database}. Found by its scheme; not for users. */
+public final class MySqlProvider implements BackendProvider {
+    private static final String SCHEME = "jdbc:mysql";
+
+    /** For {@link java.util.ServiceLoader}. */
+    public MySqlProvider() {}
+
+    @Override
+    public Map<String, Guarantees> schemes() {
+        return Map.of(SCHEME, MariaDbAdvisory.GUARANTEES);
+    }
+
+    @Override
+    public List<Option<?>> options() {
+        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
+    }
+
+    @Override
+    public LockBackend open(StoreUri uri, BackendContext context) {
+        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
+        LockTable table = LockTable.of(uri);
+        MariaDbUrl url = new MariaDbUrl(uri, context.callTimeout(), advisory);
+        return advisory
+                ? AdvisoryBackend.open(new MySqlAdvisory(url, table), context, uri.get(SESSIONS))
+                : TableBackend.open(new MySqlDialect(url, null, table), context);
+    }
+}

@@ -1,0 +1,68 @@
+package dev.mortise.lock.jdbc;
+
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+
+/**
+ * A session of MariaDB or MySQL that may hold a named lock.
+ *
+ * @param id what the server must call it at every statement
+ * @param prepared whether the statements on the row are prepared in it
+ */
+record NamedSession(Dialect.Session session, long id, boolean prepared) implements Dialect.Session {
+
+    /** The session's id. Refuses a proxy, which announces another id at connect than the server uses. */
+    static long directId(Connection connection, String driverType, String announcedBy) throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT CONNECTION_ID()")) {
+            row.next();
+            long id = row.getLong(1);
+            // It was announced in 32 bits.
+            if (Drivers.call(connection, driverType, announcedBy) instanceof Long announced
+                    && announced.intValue() != (int) id) {
+                throw proxied();
+            }
+            return id;
+        }
+    }
+
+    static Refusal proxied() {
+        return new Refusal(
+                "a proxy is between, which may lend out the server's sessions: a lock of a session would be left behind in"
+                        + " one",
+                "connect past it, or take strategy=table",
+                null);
+    }
+
+    @Override
+    public Connection connection() {
+        return session.connection();
+    }
+
+    @Override
+    public void limit(long nanos) throws SQLException {
+        session.limit(nanos);
+    }
+
+    @Override
+    public String limited(String sql) {
+        return session.limited(sql);
+    }
+
+    @Override
+    public void requireAlive() throws SQLException {
+        session.requireAlive();
+    }
+
+    @Override
+    public void requireSameStore() throws SQLException {
+        session.requireSameStore();
+    }
+
+    @Override
+    public void close() {
+        session.close();
+    }
+}

@@ -1,0 +1,23 @@
+package dev.mortise.lock.jdbc;
+
+import java.sql.SQLException;
+
+/** Lends sessions for single statements on rows. Thread-safe. */
+interface SessionSource {
+    /** Returns a session that is not known to be dead, within this time. */
+    Connected borrow(long nanos) throws SQLException;
+
+    /**
+     * Takes a session back, and closes it unless it is healthy.
+     */
+    void giveBack(Connected db, boolean healthy);
+
+    /** A connection broke, so the idle ones probably did too. */
+    default void distrustIdle() {}
+
+    /** Closes the idle sessions, and each borrowed one when it is given back. */
+    default void close() {}
+
+    /** Follows {@link #close} when the calls in progress have ended or timed out. */
+    default void closeRemaining() {}
+}

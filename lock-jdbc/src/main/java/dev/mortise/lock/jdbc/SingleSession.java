@@ -1,0 +1,49 @@
+package dev.mortise.lock.jdbc;
+
+import java.sql.SQLException;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/** The one connection of a SQLite client, reopened after an error. Its callers take turns. */
+final class SingleSession implements SessionSource {
+    private final AtomicReference<@Nullable Connected> idle = new AtomicReference<>();
+    private final Dialect dialect;
+    private volatile boolean again;
+    private volatile boolean closed;
+
+    SingleSession(Dialect dialect) {
+        this.dialect = dialect;
+    }
+
+    @Override
+    public Connected borrow(long nanos) throws SQLException {
+        Connected db = idle.getAndSet(null);
+        if (db == null) {
+            db = new Connected(dialect.open(again, nanos));
+            again = true;
+        }
+        return db;
+    }
+
+    @Override
+    public void giveBack(Connected db, boolean healthy) {
+        idle.set(db);
+        if (!healthy || closed) {
+            distrustIdle();
+        }
+    }
+
+    @Override
+    public void distrustIdle() {
+        Connected db = idle.getAndSet(null);
+        if (db != null) {
+            db.close();
+        }
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        distrustIdle();
+    }
+}

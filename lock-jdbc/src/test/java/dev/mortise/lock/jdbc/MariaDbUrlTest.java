@@ -1,0 +1,97 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.TestStore.CALL_TIMEOUT;
+import static dev.mortise.lock.jdbc.TestStore.claim;
+import static dev.mortise.lock.jdbc.TestStore.context;
+import static dev.mortise.lock.jdbc.TestStore.granted;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreUri;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** The URLs of MariaDB and MySQL. */
+@ParameterizedClass
+@MethodSource("kinds")
+class MariaDbUrlTest {
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching("MARIADB|MYSQL");
+    }
+
+    @TempDir
+    Path folder;
+
+    private final TestStore.Kind kind;
+    private TestStore store;
+
+    MariaDbUrlTest(TestStore.Kind kind) {
+        this.kind = kind;
+    }
+
+    @BeforeEach
+    void open() {
+        store = kind.open(folder);
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        store.close();
+    }
+
+    private LockBackend open(String url, Map<String, String> options) {
+        return store.opened(store.provider().open(StoreUri.parse(url, store.options(options)), context(CALL_TIMEOUT)));
+    }
+
+    private String url() {
+        return store.arguments().get(0);
+    }
+
+    @Test
+    void theOptionsOfAnOrdinaryApplicationAreAccepted() {
+        String options = "?useSSL=false&serverTimezone=Asia/Tokyo&useUnicode=true&characterEncoding=UTF-8"
+                + "&autoReconnect=true&useAffectedRows=true&rewriteBatchedStatements=true";
+        Grant grant = granted(open(url() + options, Map.of()), claim("a"));
+        assertThat(store.client().holder("a").orElseThrow().token()).isEqualTo(grant.token());
+    }
+
+    @Test
+    void severalHostsAreRefused() {
+        for (String more : List.of("127.0.0.1,", "127.0.0.1:1,", "[::1]:1,")) {
+            assertThatThrownBy(() -> open(url().replace("//", "//" + more), Map.of()))
+                    .isInstanceOf(IllegalArgumentException.class)
+                    .hasMessageContaining("one host");
+        }
+    }
+
+    @Test
+    void aWrongPasswordIsNotShown() {
+        assertThatThrownBy(() -> open(url(), Map.of("password", "qzqzq")))
+                .isInstanceOf(LockStoreException.class)
+                .hasMessageContaining("password")
+                .hasMessageNotContaining("qzqzq");
+    }
+
+    @Test
+    void theLeastRightsSuffice() {
+        store.client().close();
+        String user = ((MariaDbStore) store).user("SELECT, INSERT, UPDATE");
+        for (String strategy : List.of("table", "advisory")) {
+            LockBackend client = open(url(), Map.of("user", user, "password", user, "strategy", strategy));
+            Grant grant = granted(client, claim("a"));
+            assertThat(client.renew(List.of(grant)).live()).hasSize(1);
+            assertThat(client.release(grant.claim())).isTrue();
+        }
+    }
+}

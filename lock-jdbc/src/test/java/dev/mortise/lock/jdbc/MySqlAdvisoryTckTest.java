@@ -1,0 +1,18 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.tck.testing.StoreTck;
+import java.io.IOException;
+import java.sql.SQLException;
+
+/** The kit on MySQL with strategy {@code advisory}. */
+@Slow("plain ./verify installs no MySQL")
+class MySqlAdvisoryTckTest extends StoreTck {
+    @Override
+    protected TableStore store() throws IOException, SQLException {
+        return TableStore.of(
+                "MySQL, named locks",
+                environment -> MariaDbServer.mySql(environment),
+                (server, port) -> new MariaDbStore(server, port, "advisory"));
+    }
+}

@@ -1,0 +1,16 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
+import java.io.IOException;
+import java.sql.SQLException;
+
+/** The kit on {@link JdbcLocks#table}. */
+@Slow("plain ./verify installs no MySQL")
+class MySqlOverHikariTckTest extends StoreTck {
+    @Override
+    protected Store store() throws IOException, SQLException {
+        return HikariStore.of(new MySqlTckTest().store());
+    }
+}
