@@ -26,6 +26,7 @@ final class Commands {
                 .addSubcommand("status", status())
                 .addSubcommand("stores", stores())
                 .addSubcommand("tck", tck())
+                .addSubcommand("prune", prune())
                 .addSubcommand("init", init())
                 .addSubcommand("replace", replace())
                 .usageMessage(usage("Runs commands under distributed locks. docs/command-line.md is the manual."));
@@ -76,6 +77,18 @@ final class Commands {
                 .addOption(passwordFile())
                 .addOption(help())
                 .usageMessage(usage("Tells who holds the lock NAME: for people, not for decisions."));
+    }
+
+    private static CommandSpec prune() {
+        return CommandSpec.create()
+                .name("prune")
+                .addOption(store())
+                .addOption(option())
+                .addOption(passwordFile())
+                .addOption(
+                        value("DURATION", "The least time since a lock was last acquired. Default 1d.", "--older-than"))
+                .addOption(help())
+                .usageMessage(usage("Deletes a database's rows of unused locks. Safe while clients run."));
     }
 
     private static CommandSpec stores() {
@@ -233,7 +246,7 @@ final class Commands {
                         + see;
             }
             return e.getCommandLine().getParent() == null
-                    ? "there is no such command; expected run, status, stores, tck, init or replace" + see
+                    ? "there is no such command; expected run, status, stores, tck, prune, init or replace" + see
                     : "there is one argument too many"
                             + (e.getCommandLine().getCommandName().equals("run")
                                     ? "; a command to run goes behind two dashes: -- COMMAND"

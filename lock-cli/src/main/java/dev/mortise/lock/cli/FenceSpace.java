@@ -20,12 +20,13 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * Where the tables of {@link Fenced} are, in a database that others use: a schema of its own in PostgreSQL and H2, a database
- * of its own in MariaDB, a file beside the one that is named in SQLite. Made before the run, and dropped after it.
+ * of its own in MariaDB and MySQL, a file beside the one that is named in SQLite. Made before the run, and dropped after it.
  */
 final class FenceSpace implements AutoCloseable {
     private enum Database {
         POSTGRESQL("CREATE SCHEMA %s", "SET search_path TO %s", "SET lock_timeout = 3000", "DROP SCHEMA %s CASCADE"),
         MARIADB("CREATE DATABASE %s", "USE %s", "SET lock_wait_timeout = 3", "DROP DATABASE %s"),
+        MYSQL("CREATE DATABASE %s", "USE %s", "SET lock_wait_timeout = 3", "DROP DATABASE %s"),
         H2("CREATE SCHEMA %s", "SET SCHEMA %s", "SET LOCK_TIMEOUT 3000", "DROP SCHEMA %s CASCADE"),
         SQLITE("", "", "", "");
 
@@ -73,7 +74,7 @@ final class FenceSpace implements AutoCloseable {
             throw new Failure(
                     Failure.USAGE,
                     "--fence must be the JDBC URL of a database in which JdbcFence works: jdbc:postgresql:, jdbc:mariadb:,"
-                            + " jdbc:h2: or jdbc:sqlite:");
+                            + " jdbc:mysql:, jdbc:h2: or jdbc:sqlite:");
         }
         if (url.matches("(?is).*(password|pwd=|//[^/?]*:[^/]*@).*")) {
             throw new Failure(
@@ -104,7 +105,7 @@ final class FenceSpace implements AutoCloseable {
     private String needs() {
         return switch (database) {
             case POSTGRESQL, H2 -> "this takes a user (MORTISE_USER, MORTISE_PASSWORD) who may create a schema";
-            case MARIADB -> "this takes a user (MORTISE_USER, MORTISE_PASSWORD) who may create a database";
+            case MARIADB, MYSQL -> "this takes a user (MORTISE_USER, MORTISE_PASSWORD) who may create a database";
             case SQLITE -> "this takes a folder that can be written";
         };
     }
@@ -238,7 +239,7 @@ final class FenceSpace implements AutoCloseable {
     private String left() {
         return switch (database) {
             case POSTGRESQL, H2 -> "the schema " + name;
-            case MARIADB -> "the database " + name;
+            case MARIADB, MYSQL -> "the database " + name;
             case SQLITE -> file("").toString();
         };
     }

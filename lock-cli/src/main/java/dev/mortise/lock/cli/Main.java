@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.jdbc.JdbcLocks;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -90,7 +91,8 @@ final class Main {
         }
         if (!parsed.hasSubcommand()) {
             throw new Failure(
-                    Failure.USAGE, "say what to do: run, status, stores, tck, init or replace; see mortise --help");
+                    Failure.USAGE,
+                    "say what to do: run, status, stores, tck, prune, init or replace; see mortise --help");
         }
         ParseResult command = parsed.subcommand();
         String verb = command.commandSpec().name();
@@ -101,6 +103,7 @@ final class Main {
             case "run" -> RunOptions.read(command, arguments, dashes).call();
             case "status" -> status(command, arguments, dashes);
             case "init", "replace" -> administer(verb, command);
+            case "prune" -> prune(command);
             case "tck" -> tck(command);
             default -> stores();
         };
@@ -127,6 +130,16 @@ final class Main {
                 System.out.println(Text.quoted(name) + " is free");
             }
         }
+        return 0;
+    }
+
+    private static int prune(ParseResult parsed) throws Failure {
+        Option<Duration> option = Option.duration("--older-than", "1d", "");
+        Duration age = option.parse(parsed.matchedOptionValue(option.name(), option.fallback()));
+        Store store =
+                Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
+        long rows = JdbcLocks.prune(StoreFiles.existing(store.uri), store.options, age);
+        System.out.println("deleted " + rows + (rows == 1 ? " row" : " rows"));
         return 0;
     }
 

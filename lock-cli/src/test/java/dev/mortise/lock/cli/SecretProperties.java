@@ -41,6 +41,7 @@ class SecretProperties {
                 "mariadb://",
                 "jdbc:postgresql://",
                 "jdbc:mariadb://",
+                "jdbc:mysql://",
                 "jdbc:h2:tcp://",
                 "jdbc:sqlite:/none/",
                 "jdbc:other://",

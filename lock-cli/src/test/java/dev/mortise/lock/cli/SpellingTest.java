@@ -32,6 +32,7 @@ class SpellingTest {
                 "valkey://h?prefix=a | redis://h {prefix=a}",
                 "valkeys://h | rediss://h {}",
                 "postgresql://h1, h2/db?lease=1m | jdbc:postgresql://h1,h2/db {lease=1m}",
+                "mysql://u:p@h/db | jdbc:mysql://h/db {}",
                 "mariadb://u:p@h/db | jdbc:mariadb://h/db {}",
                 "jdbc:sqlite:/a.db ?strategy=table | jdbc:sqlite:/a.db {strategy=table}",
                 "jdbc:h2:/a?schema=b;SCHEMA=c | jdbc:h2:/a {schema=b}"

@@ -1,0 +1,63 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.jdbc.MariaDbServer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** {@code mortise prune}, and the commands on MySQL. */
+class DatabaseCommandsTest {
+    private final Processes processes = new Processes();
+
+    @TempDir
+    Path folder;
+
+    @AfterEach
+    void stop() {
+        processes.close();
+    }
+
+    private Mortise ends(int code, String... arguments) throws Exception {
+        Mortise run = Mortise.start(processes, folder, arguments);
+        assertThat(run.exit()).as(run.err()).isEqualTo(code);
+        return run;
+    }
+
+    @Test
+    void pruneRefusesWhatItCannotPrune() throws Exception {
+        Path missing = folder.resolve("missing.db");
+        assertThat(ends(69, "prune", "--store", "jdbc:sqlite:" + missing).err()).contains("does not exist");
+        assertThat(missing).doesNotExist();
+        assertThat(ends(64, "prune", "--store", "redis://127.0.0.1:1").err()).contains("needs no pruning");
+        assertThat(ends(64, "prune", "--older-than", "soon").err()).contains("--older-than");
+    }
+
+    @Test
+    @Slow("plain ./verify installs no MySQL")
+    void theCommandsWorkOnMySql() throws Exception {
+        try (MariaDbServer server = MariaDbServer.mySql(Map.of())) {
+            String store = server.url("test") + "?user=test&lease=20s";
+            Mortise run = ends(0, "run", "a", "--store", store, "--", "sh", "-c", "echo $MORTISE_TOKEN");
+            assertThat(run.err()).isEmpty();
+            assertThat(run.out().strip()).isEqualTo(server.text("SELECT token FROM mortise_lock"));
+            assertThat(ends(0, "status", "a", "--store", store).out()).contains("is free");
+
+            assertThat(ends(0, "prune", "--store", store).out()).startsWith("deleted 0 rows");
+            server.sql("UPDATE mortise_lock SET token = 1");
+            assertThat(ends(0, "prune", "--store", store, "--older-than", "2 hours")
+                            .out())
+                    .startsWith("deleted 1 row");
+
+            String fence = server.url("test") + "?user=test";
+            String report = folder.resolve("report").toString();
+            ends(0, "tck", fence, "--fence", fence, "--scenarios", "5", "--report", report);
+            assertThat(server.rows("SHOW DATABASES LIKE 'tck%'")).isEqualTo(List.of());
+        }
+    }
+}
