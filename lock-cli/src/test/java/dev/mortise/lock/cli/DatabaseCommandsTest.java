@@ -45,7 +45,8 @@ class DatabaseCommandsTest {
             String store = server.url("test") + "?user=test&lease=20s";
             Mortise run = ends(0, "run", "a", "--store", store, "--", "sh", "-c", "echo $MORTISE_TOKEN");
             assertThat(run.err()).isEmpty();
-            assertThat(run.out().strip()).isEqualTo(server.text("SELECT token FROM mortise_lock"));
+            // A lease's token is four times the store's.
+            assertThat(run.out().strip()).isEqualTo(server.text("SELECT 4 * token FROM mortise_lock"));
             assertThat(ends(0, "status", "a", "--store", store).out()).contains("is free");
 
             assertThat(ends(0, "prune", "--store", store).out()).startsWith("deleted 0 rows");

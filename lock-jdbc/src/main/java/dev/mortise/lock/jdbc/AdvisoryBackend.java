@@ -24,7 +24,8 @@ import java.util.Set;
  * even if a dead session still has its key.
  *
  * <p>A limited number of claims and waits have a session each, with at most one key. Further claims are rows alone, kept
- * by a {@link TableBackend} over the same pool. The server ends a session that is idle for a lease. Waits run on separate threads, because a thread that reads from the driver cannot be interrupted.
+ * by a {@link TableBackend} over the same pool. The server ends a session that is idle for a lease. Waits run on
+ * separate threads, because a thread that reads from the driver cannot be interrupted.
  */
 final class AdvisoryBackend implements LockBackend, ServerVersions {
 

@@ -59,8 +59,8 @@ import java.util.concurrent.TimeUnit;
  *
  * <p><b>Databases.</b> PostgreSQL, 14 and later: an advisory lock of the transaction; no table, no right and no write is
  * needed, and a name is one lock for the whole database, whatever the schema. It may be behind a proxy that pools
- * transactions. MariaDB, 10.6 and later, MySQL, and H2, 2.2.220 and later: the name's row in the table {@code mortise_transaction_lock}, which is to
- * be made before by its statement in the shipped {@code mariadb.sql}, {@code mysql.sql} or {@code h2.sql}, because to make it here would
+ * transactions. MariaDB, 10.6 and later, MySQL, and H2, 2.2.220 and later: the name's row in the table {@code
+ * mortise_transaction_lock}. Create it beforehand from the shipped SQL file, because creating it here would
  * commit the transaction. The table is found as the tables that the transaction changes are. A row is made on first use,
  * inside this transaction, without a race. Replicas and Galera clusters, which would both lock what others do not see,
  * are refused. SQLite has this lock already: begin the transaction by {@code BEGIN IMMEDIATE}.

@@ -18,8 +18,6 @@ record LockTable(String name, boolean create) {
     static final Option<Boolean> CREATE =
             Option.flag("create-table", true, "Whether to create the lock table if it is missing.");
 
-    static final LockTable DEFAULT = new LockTable(USUAL_NAME, true);
-
     LockTable {
         if (!name.matches("[A-Za-z_]\\w{0,62}")) {
             throw new IllegalArgumentException(

@@ -111,6 +111,6 @@ final class H2Store extends TestStore {
                     }
                 },
                 null,
-                LockTable.DEFAULT);
+                TABLE);
     }
 }

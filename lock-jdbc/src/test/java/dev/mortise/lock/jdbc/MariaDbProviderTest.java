@@ -233,13 +233,13 @@ class MariaDbProviderTest {
         String database = "x`; DROP DATABASE " + store.database + "; -- ü'\"";
         server.sql("CREATE DATABASE `" + database.replace("`", "``") + "`");
         MariaDbDialect dialect =
-                new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), database, LockTable.DEFAULT);
+                new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), database, TestStore.TABLE);
         LockBackend client = store.opened(TableBackend.open(dialect, context(CALL_TIMEOUT)));
         granted(client, claim("n"));
         assertThat(client.release(claim("n"))).isFalse();
         store.client();
         assertThatThrownBy(() ->
-                        new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), "", LockTable.DEFAULT))
+                        new MariaDbDialect(store.source(CALL_TIMEOUT, connection -> connection), "", TestStore.TABLE))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("database");
     }

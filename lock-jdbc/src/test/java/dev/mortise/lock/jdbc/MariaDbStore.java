@@ -109,9 +109,7 @@ final class MariaDbStore extends TestStore {
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         ServerDialect.Source source = source(callTimeout, wrapping);
-        return server.isMySql()
-                ? new MySqlDialect(source, null, LockTable.DEFAULT)
-                : new MariaDbDialect(source, null, LockTable.DEFAULT);
+        return server.isMySql() ? new MySqlDialect(source, null, TABLE) : new MariaDbDialect(source, null, TABLE);
     }
 
     @Override
@@ -122,9 +120,8 @@ final class MariaDbStore extends TestStore {
     /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         ServerDialect.Source source = source(context.callTimeout(), wrapping);
-        AdvisoryDialect dialect = server.isMySql()
-                ? new MySqlAdvisory(source, LockTable.DEFAULT)
-                : new MariaDbAdvisory(source, LockTable.DEFAULT);
+        AdvisoryDialect dialect =
+                server.isMySql() ? new MySqlAdvisory(source, TABLE) : new MariaDbAdvisory(source, TABLE);
         return opened(AdvisoryBackend.open(dialect, context, sessions));
     }
 

@@ -67,7 +67,7 @@ class PostgresAdvisoryStatementsTest {
                             }
                         },
                         store.schema,
-                        LockTable.DEFAULT,
+                        TestStore.TABLE,
                         CALL_TIMEOUT),
                 context(CALL_TIMEOUT),
                 50));

@@ -112,7 +112,7 @@ final class PostgresStore extends TestStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        return new PostgresDialect(source(callTimeout, wrapping), schema, LockTable.DEFAULT);
+        return new PostgresDialect(source(callTimeout, wrapping), schema, TABLE);
     }
 
     @Override
@@ -123,8 +123,7 @@ final class PostgresStore extends TestStore {
     /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         return opened(AdvisoryBackend.open(
-                new PostgresAdvisory(
-                        source(context.callTimeout(), wrapping), schema, LockTable.DEFAULT, context.callTimeout()),
+                new PostgresAdvisory(source(context.callTimeout(), wrapping), schema, TABLE, context.callTimeout()),
                 context,
                 sessions));
     }
