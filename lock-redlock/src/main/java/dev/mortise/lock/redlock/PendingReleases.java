@@ -32,7 +32,7 @@ final class PendingReleases {
         }
     }
 
-    private record Pending(String name, String owner, long until) {}
+    private record Pending(String name, String owner, long until, Runnable onRemoved) {}
 
     /** Releases that a server did not acknowledge: its key would keep others out for a lease. Guarded by the enclosing object. */
     private static final class Backlog {
@@ -42,18 +42,25 @@ final class PendingReleases {
     }
 
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner) {
+        return releaseAt(node, name, owner, () -> {});
+    }
+
+    /** Runs {@code onRemoved} if this request or one of its retries removes the key. */
+    CompletableFuture<Boolean> releaseAt(int node, String name, String owner, Runnable onRemoved) {
         CompletableFuture<Boolean> released = quorum.node(node).release(name, owner, Long.MAX_VALUE);
         leftovers.released(owner);
         quorum.then(released, (answer, failure) -> {
             if (answer == null) {
                 leftovers.releaseFailed(owner);
-                enqueue(node, name, owner);
+                enqueue(node, name, owner, onRemoved);
+            } else if (answer) {
+                onRemoved.run();
             }
         });
         return released;
     }
 
-    private void enqueue(int node, String name, String owner) {
+    private void enqueue(int node, String name, String owner, Runnable onRemoved) {
         Backlog backlog = backlogs.get(node);
         long until = quorum.now() + quorum.terms().longestMillis() * MILLI;
         long pause;
@@ -64,7 +71,7 @@ final class PendingReleases {
             if (backlog.pending.size() == MAX_PENDING) {
                 backlog.pending.removeFirst();
             }
-            backlog.pending.addLast(new Pending(name, owner, until));
+            backlog.pending.addLast(new Pending(name, owner, until, onRemoved));
             if (backlog.retrying) {
                 return;
             }
@@ -93,6 +100,9 @@ final class PendingReleases {
         Runnable late = quorum.after(2 * quorum.nodeTimeout(), () -> onRetried(node, pending, false, once));
         quorum.then(quorum.node(node).release(pending.name(), pending.owner(), Long.MAX_VALUE), (answer, failure) -> {
             late.run();
+            if (Boolean.TRUE.equals(answer)) {
+                pending.onRemoved().run();
+            }
             onRetried(node, pending, answer != null, once);
         });
     }

@@ -7,7 +7,9 @@ import dev.mortise.lock.redlock.Node.Terms;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -127,7 +129,12 @@ final class Protocol {
     }
 
     CompletableFuture<Boolean> release(String name, String owner) {
-        return release.release(name, owner);
+        return release(name, owner, ConcurrentHashMap.newKeySet());
+    }
+
+    /** See {@link Release#release}. */
+    CompletableFuture<Boolean> release(String name, String owner, Set<Integer> removedAt) {
+        return release.release(name, owner, removedAt);
     }
 
     /** Who has the name at a majority of servers. */

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -222,7 +223,8 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         String tried = "release " + Claim.printable(claim.name());
         requireOpen(tried);
         Resends resends = new Resends(context, protocol.terms());
-        boolean ended = call(tried, resends, () -> protocol.release(claim.name(), claim.owner()));
+        Set<Integer> removedAt = ConcurrentHashMap.newKeySet();
+        boolean ended = call(tried, resends, () -> protocol.release(claim.name(), claim.owner(), removedAt));
         if (!ended) {
             // An unanswered request may have removed the keys, so this does not show that the lease was lost.
             resends.throwIfInDoubt();

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.StoreFailure;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -21,36 +22,40 @@ final class Release {
     /**
      * Completes when a majority no longer has the owner's key.
      *
+     * @param removedAt the servers at which this call has removed the key; thread-safe, and shared by its resends
      * @return whether a key was removed and a majority may have had it
      */
-    CompletableFuture<Boolean> release(String name, String owner) {
+    CompletableFuture<Boolean> release(String name, String owner, Set<Integer> removedAt) {
         CompletableFuture<Boolean> result = new CompletableFuture<>();
         regain.released(owner);
         int[] asked = widening.beforeRelease(owner);
         int never = asked == null ? 0 : Quorum.spared(asked);
         int[] removed = new int[1];
         int[] none = {never};
-        quorum.gather(asked, node -> pending.releaseAt(node, name, owner), new Quorum.Counting<Boolean>() {
-            @Override
-            public void on(int node, Boolean answer) {
-                (answer ? removed : none)[0]++;
-            }
+        quorum.gather(
+                asked,
+                node -> pending.releaseAt(node, name, owner, () -> removedAt.add(node)),
+                new Quorum.Counting<Boolean>() {
+                    @Override
+                    public void on(int node, Boolean answer) {
+                        (answer || removedAt.contains(node) ? removed : none)[0]++;
+                    }
 
-            @Override
-            public boolean decided() {
-                return removed[0] + never >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
-            }
+                    @Override
+                    public boolean decided() {
+                        return removed[0] + never >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
+                    }
 
-            @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
-                if (silence != null) {
-                    result.completeExceptionally(silence);
-                } else {
-                    // A minority is silent: it may have been the rest of a majority.
-                    result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
-                }
-            }
-        });
+                    @Override
+                    public void end(int answers, @Nullable StoreFailure silence) {
+                        if (silence != null) {
+                            result.completeExceptionally(silence);
+                        } else {
+                            // A minority is silent: it may have been the rest of a majority.
+                            result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
+                        }
+                    }
+                });
         if (asked != null) {
             widening.look(asked);
         }

@@ -126,6 +126,18 @@ class UnusableServerTest {
         assertThat(overDroppedConnections(() -> holds.release(client, hold))).isTrue();
     }
 
+    @Test
+    void aResentReleaseCountsWhatItsFirstRequestRemoved() throws Exception {
+        three.initialise();
+        three.servers.get(2).kill();
+        LockBackend client = three.client();
+        Hold hold = holds.take(client, "x", LEASE).orElseThrow();
+        // The third server comes back without the key.
+        three.servers.get(2).start();
+        three.proxies.get(1).dropSilently(begun);
+        assertThat(holds.release(client, hold)).isTrue();
+    }
+
     private <T> T overDroppedConnections(Callable<T> call) throws Exception {
         // The client closes them itself.
         three.proxies.forEach(proxy -> proxy.dropSilently(begun));
