@@ -17,6 +17,7 @@ import java.util.stream.Collectors;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.Combinators;
+import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
@@ -76,6 +77,14 @@ class SecretProperties {
         boolean login = rest.contains(":*");
         boolean inAuthority = !rest.startsWith(HOST + "/") && !rest.contains("@");
         return !(login && scheme.contains("sqlite")) && !(inAuthority && password.contains("@"));
+    }
+
+    @Example
+    void theRestOfALoginIsNoDriverOption() {
+        noPartOfAPasswordIsShown("postgres://u:qzq@qzq?qzq@" + HOST + ":x/0?a=b");
+        noPartOfAPasswordIsShown("postgres://u:qzq@qzq?qzq=qzq@" + HOST + "/0");
+        noPartOfAPasswordIsShown("mariadb://u:qzq@qzq/qzq?qzq=qzq@" + HOST + "/0");
+        noPartOfAPasswordIsShown("mysql://u:qzq@qzq/qzq?qzq=qzq@" + HOST + "/0");
     }
 
     @Property(tries = 5000)

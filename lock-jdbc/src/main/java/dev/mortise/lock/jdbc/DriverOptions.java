@@ -66,7 +66,7 @@ final class DriverOptions {
             String name = known.getOrDefault(lower, option[0]);
             String shown = known.containsKey(lower) ? "option '" + name + "'" : shown(name, query);
             if (!known.containsKey(lower) && !alsoKnown.contains(lower)) {
-                admitUnknown(lower, shown, option.length == 2);
+                admitUnknown(lower, shown, option);
             }
             String value = option.length < 2 ? "" : option[1];
             properties.setProperty(name, decode ? decode(shown, value) : value);
@@ -74,9 +74,14 @@ final class DriverOptions {
         return properties;
     }
 
-    private static void admitUnknown(String name, String shown, boolean hasValue) {
+    private static void admitUnknown(String name, String shown, String[] option) {
         String unknown = shown + " in the JDBC URL is not known to the driver";
-        if (!hasValue) {
+        // It may be the rest of a login, and the driver would then show another part of the password as the host.
+        if (String.join("=", option).contains("@")) {
+            throw new IllegalArgumentException(
+                    unknown + ", and has an @; write it %40, or give a login in the options user and password");
+        }
+        if (option.length < 2) {
             throw new IllegalArgumentException(
                     unknown + ", and has no value; a password with & in it belongs in the option password");
         }
