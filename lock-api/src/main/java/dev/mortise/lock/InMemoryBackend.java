@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,13 +39,22 @@ public final class InMemoryBackend implements LockBackend {
             .leases(Duration.ofMillis(10), Duration.ofDays(365), Duration.ofMillis(1))
             .freedWithin(lease -> lease)
             .outlivesClient(true)
+            .marks(true)
+            .lists(true)
             .build();
 
     private final TimeSource time;
     private final Map<String, Entry> live = new HashMap<>();
     private final Map<String, Long> tokens = new HashMap<>(); // kept after a release: tokens only grow
+    private final Map<String, Mark> marks = new HashMap<>();
 
-    private record Entry(String owner, long token, long lease, long end) {}
+    private record Entry(String owner, long token, long lease, long end) {
+        Holder holder(long now) {
+            return Holder.of(owner, token, Duration.ofNanos(end - now), Duration.ofNanos(lease));
+        }
+    }
+
+    private record Mark(String owner, long value) {}
 
     /** Locks that live by the machine's clock. */
     public InMemoryBackend() {
@@ -136,9 +146,31 @@ public final class InMemoryBackend implements LockBackend {
     public synchronized Optional<Holder> holder(String name) {
         long now = time.nanoTime();
         Entry entry = live(name, now);
-        return entry == null
-                ? Optional.empty()
-                : Optional.of(Holder.of(entry.owner, entry.token, Duration.ofNanos(entry.end - now)));
+        return entry == null ? Optional.empty() : Optional.of(entry.holder(now));
+    }
+
+    @Override
+    public synchronized Map<String, Holder> holders(String prefix, int limit) {
+        long now = time.nanoTime();
+        Map<String, Holder> found = new HashMap<>();
+        live.forEach((name, entry) -> {
+            if (found.size() < limit && name.startsWith(prefix) && !Nanos.reached(now, entry.end)) {
+                found.put(name, entry.holder(now));
+            }
+        });
+        return found;
+    }
+
+    @Override
+    public synchronized OptionalLong advance(Claim by, long from, long to) {
+        Mark mark = marks.getOrDefault(by.name(), new Mark("", 0));
+        if (!mark.owner.equals(by.owner())) {
+            if (mark.value > from) {
+                return OptionalLong.of(mark.value);
+            }
+            marks.put(by.name(), new Mark(by.owner(), to));
+        }
+        return OptionalLong.empty();
     }
 
     /**

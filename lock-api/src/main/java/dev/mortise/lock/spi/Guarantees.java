@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.EnumSet;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -24,6 +25,9 @@ public final class Guarantees {
     private final boolean claimPerLease;
     private final boolean quarantines;
     private final boolean outlivesClient;
+    private final @Nullable String whyNoHandover;
+    private final boolean marks;
+    private final boolean lists;
 
     private Guarantees(Builder b) {
         consistency = b.consistency;
@@ -37,6 +41,9 @@ public final class Guarantees {
         claimPerLease = b.claimPerLease;
         quarantines = b.quarantines;
         outlivesClient = b.outlivesClient;
+        whyNoHandover = b.whyNoHandover;
+        marks = b.marks;
+        lists = b.lists;
     }
 
     private static <T> T declared(@Nullable T value, String what) {
@@ -121,6 +128,21 @@ public final class Guarantees {
         return outlivesClient;
     }
 
+    /** The reason that users are given when this store refuses a hand-over, if the backend states one. */
+    public Optional<String> whyNoHandover() {
+        return Optional.ofNullable(whyNoHandover);
+    }
+
+    /** True if the store keeps {@linkplain LockBackend#advance marks}: needed to run a job once per slot or interval. */
+    public boolean marks() {
+        return marks;
+    }
+
+    /** True if the store can {@linkplain LockBackend#holders list} its held locks. */
+    public boolean lists() {
+        return lists;
+    }
+
     @Override
     public String toString() {
         return consistency + ", exclusion survives " + exclusionSurvives + ", tokens survive " + tokensSurvive
@@ -143,6 +165,9 @@ public final class Guarantees {
         private boolean claimPerLease;
         private boolean quarantines;
         private boolean outlivesClient;
+        private @Nullable String whyNoHandover;
+        private boolean marks;
+        private boolean lists;
 
         private Builder(Consistency consistency) {
             this.consistency = Objects.requireNonNull(consistency, "consistency");
@@ -195,6 +220,22 @@ public final class Guarantees {
 
         public Builder outlivesClient(boolean outlivesClient) {
             this.outlivesClient = outlivesClient;
+            return this;
+        }
+
+        /** A clause that follows "cannot hand a lease over: ", for a store that does not declare {@link #outlivesClient}. */
+        public Builder whyNoHandover(String reason) {
+            whyNoHandover = Objects.requireNonNull(reason, "reason");
+            return this;
+        }
+
+        public Builder marks(boolean marks) {
+            this.marks = marks;
+            return this;
+        }
+
+        public Builder lists(boolean lists) {
+            this.lists = lists;
             return this;
         }
 

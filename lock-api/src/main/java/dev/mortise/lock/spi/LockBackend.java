@@ -2,7 +2,9 @@ package dev.mortise.lock.spi;
 
 import dev.mortise.lock.LockStoreException;
 import java.util.Collection;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /**
@@ -136,6 +138,56 @@ public interface LockBackend extends AutoCloseable {
      */
     default Optional<Grant> adopt(Grant held, Claim heir) {
         throw new IllegalStateException("adopt is not offered by " + getClass().getName());
+    }
+
+    /**
+     * Tells the backend that this client will never renew or release the grant, because it has become a ticket. The
+     * backend frees what it keeps locally for the claim, such as a session. The claim must stay in the store for its
+     * lease, ready for {@link #adopt}, and then end by itself, whatever else this client holds or renews and whether or
+     * not it closes. Nobody counts on the claim any more, so it needs no {@linkplain Guarantees#quarantines()
+     * quarantine}.
+     *
+     * <p>Called once, directly after a confirmed {@code renew} or {@code adopt}, and only where {@link
+     * Guarantees#outlivesClient()}.
+     *
+     * @throws LockStoreException if the claim could not be left in that state; the caller then releases it
+     */
+    default void detached(Grant grant) {}
+
+    /**
+     * Compares and sets the <em>mark</em> of a name in one atomic step: if the mark is at most {@code from}, it becomes
+     * {@code to}. A mark is a persistent number, independent of the lock of that name. It is 0 until it is first set,
+     * never expires, and survives the events of {@link Guarantees#exclusionSurvives()}, except data loss.
+     *
+     * <p>Idempotent per owner: the owner that last set the mark gets empty again, and changes nothing. {@code from = -1}
+     * only reads. {@code from = Long.MAX_VALUE} resets, and the backend must not resend it.
+     *
+     * <p>Only called where {@link Guarantees#marks()}. The caller normally holds the lock. Of simultaneous calls from the
+     * same mark at most one succeeds; a store without a single order of writes may refuse them all.
+     *
+     * @param by a name of at most 500 bytes, and an owner made for this call and its retries; the lease is not used
+     * @param to positive and below 2^53
+     * @return empty if this owner set the mark; else the mark
+     * @throws LockStoreException if the store gave no answer
+     */
+    default OptionalLong advance(Claim by, long from, long to) {
+        throw new IllegalStateException("marks are not offered by " + getClass().getName());
+    }
+
+    /**
+     * The held locks whose names start with {@code prefix}, by name and in any order. For people and logs: it is not a
+     * snapshot. If fewer than {@code limit} are returned, they include every such lock that was held throughout the call.
+     * Waiters, marks and ended claims are never included.
+     *
+     * <p>Only called where {@link Guarantees#lists()}. The call timeout applies to each request, not to the whole call.
+     *
+     * @param prefix literal text, compared by case; empty for all locks
+     * @param limit positive; the most entries to return
+     * @throws LockStoreException if the store gave no answer
+     */
+    default Map<String, Holder> holders(String prefix, int limit) {
+        throw new IllegalStateException(
+                "listing is not offered by " + getClass().getName());
     }
 
     /**
