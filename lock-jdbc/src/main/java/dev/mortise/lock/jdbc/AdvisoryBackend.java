@@ -11,7 +11,9 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 
 /**
@@ -94,6 +96,16 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     @Override
     public Optional<Holder> holder(String name) {
         return rows.holder(name);
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return rows.holders(prefix, limit);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return rows.advance(by, from, to);
     }
 
     @Override

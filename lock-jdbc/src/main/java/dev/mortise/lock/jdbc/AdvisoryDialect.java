@@ -119,6 +119,8 @@ interface AdvisoryDialect extends Dialect {
                 // In the server's queue yes, but not all need to be in it.
                 .fair(false)
                 .outlivesClient(false)
+                .marks(true)
+                .lists(true)
                 .build();
     }
 }

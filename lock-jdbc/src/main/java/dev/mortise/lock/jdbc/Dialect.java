@@ -122,7 +122,15 @@ interface Dialect {
      * @param clamp brings the end of this owner's claim back to one lease from now, if it lies further ahead. In: name,
      *     owner. Out: one row if it did
      */
-    record Statements(String acquire, String look, String release, String adopt, String clamp, Pruning pruning) {}
+    record Statements(
+            String acquire,
+            String look,
+            String release,
+            String adopt,
+            String clamp,
+            Pruning pruning,
+            Marks marks,
+            Listing listing) {}
 
     /** The parameters of {@link Statements#acquire}, in its order: of name, owner and lease. */
     default Object[] acquireParameters(String name, String owner, long lease) {
@@ -258,6 +266,8 @@ interface Dialect {
                         : lease.plusMillis(50))
                 .fair(false)
                 .outlivesClient(true)
+                .marks(true)
+                .lists(true)
                 .build();
     }
 

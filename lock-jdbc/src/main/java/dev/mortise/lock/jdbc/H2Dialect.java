@@ -94,7 +94,10 @@ final class H2Dialect extends ServerDialect {
                 + " owner = q.heir, lease_ms = q.ms, until_ms = " + until("q.ms") + ")";
         String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
                 + " WHERE l.name = ? AND l.owner = ? AND " + OURS + " AND l.until_ms > " + until("l.lease_ms") + ")";
-        statements = new Statements(acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"));
+        // As bytes, because the database may have a collation. Some compatibility modes have no LIMIT.
+        Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
+        statements = new Statements(
+                acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
     }
 
     @Override

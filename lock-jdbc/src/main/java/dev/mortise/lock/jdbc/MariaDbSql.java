@@ -122,6 +122,14 @@ final class MariaDbSql {
                 + " lease_ms = VALUES(lease_ms), until_ms = VALUES(until_ms) RETURNING token";
         String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
                 + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
-        statements = new Statements(acquire, look, release, adopt, clamp, Pruning.of(table, NOW, ascii("?")));
+        statements = new Statements(
+                acquire,
+                look,
+                release,
+                adopt,
+                clamp,
+                Pruning.of(table, NOW, ascii("?")),
+                Marks.of(table, ascii("?")),
+                Listing.of(table, NOW, ascii("?")));
     }
 }

@@ -43,7 +43,14 @@ final class MySqlSql {
         String clamp =
                 update + "l.until_ms = " + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms");
         statements = new Dialect.Statements(
-                acquire, shared.statements.look(), release, adopt, clamp, shared.statements.pruning());
+                acquire,
+                shared.statements.look(),
+                release,
+                adopt,
+                clamp,
+                shared.statements.pruning(),
+                shared.statements.marks(),
+                shared.statements.listing());
         insert = "INSERT INTO " + table + COLUMNS + " SELECT " + text + ", " + Dialect.FORMAT + ", '" + strategy
                 + "', LAST_INSERT_ID(" + MICROS + "), " + text + ", ?, " + until("?")
                 + " FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM " + table + " l WHERE l.name = " + text + ")";

@@ -136,7 +136,15 @@ class PostgresDialect extends ServerDialect {
                 + " WHERE l.name = q.name AND l.owner = q.owner AND " + ours
                 + " AND l.until_ms > " + until("l.lease_ms")
                 + " RETURNING 1";
-        statements = new Statements(acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"));
+        statements = new Statements(
+                acquire,
+                look,
+                release,
+                adopt,
+                clamp,
+                Pruning.of(table, NOW, "?"),
+                Marks.of(table, "?"),
+                Listing.of(table, NOW, "?"));
     }
 
     /** {@link Dialect.Statements#acquire} that gets as far as the row only where this holds. */

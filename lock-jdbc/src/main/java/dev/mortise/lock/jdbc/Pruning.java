@@ -13,9 +13,6 @@ record Pruning(String boundary, String delete) {
     /** Rows per statement, so that none keeps rows locked for long. */
     private static final int PAGE = 500;
 
-    /** Sorts behind every encoded name, because those are printable ASCII. */
-    private static final String END = "\u007f";
-
     /**
      * @param now the database's clock in milliseconds
      * @param name a parameter that compares as the column does
@@ -31,7 +28,7 @@ record Pruning(String boundary, String delete) {
     /** Returns how many rows it deleted. */
     long run(TableConnections connections, Duration unusedFor) {
         long deleted = 0;
-        for (String after = ""; !after.equals(END); ) {
+        for (String after = ""; !after.equals(StoredLayout.END); ) {
             if (Thread.currentThread().isInterrupted()) {
                 break;
             }
@@ -41,7 +38,7 @@ record Pruning(String boundary, String delete) {
                     TableConnections.Effect.NONE,
                     (db, since) -> db.query(boundary, row -> row.getString(1), from).stream()
                             .findFirst()
-                            .orElse(END));
+                            .orElse(StoredLayout.END));
             deleted += connections.uninterrupted(
                     "prune (which needs the DELETE right)",
                     TableConnections.Effect.WRITE,

@@ -1,8 +1,10 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Holder;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /** A name's row, as {@link Dialect.Statements#look} answers it. */
@@ -28,6 +30,11 @@ final class Row {
 
     boolean live() {
         return owner != null && rest > 0;
+    }
+
+    /** The holder of a row that the database found live. */
+    Holder holder() {
+        return Holder.of(String.valueOf(owner), token, Duration.ofMillis(Math.max(0, rest)), Duration.ofMillis(lease));
     }
 
     /** Refuses a row of an unknown format or strategy. */

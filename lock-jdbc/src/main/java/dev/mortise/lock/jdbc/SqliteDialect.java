@@ -138,7 +138,14 @@ final class SqliteDialect implements Dialect {
         lockTable = LockTable.of(uri);
         table = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
         statements = new Statements(
-                named(ACQUIRE), named(LOOK), named(RELEASE), named(ADOPT), named(CLAMP), Pruning.of(table, NOW, "?"));
+                named(ACQUIRE),
+                named(LOOK),
+                named(RELEASE),
+                named(ADOPT),
+                named(CLAMP),
+                Pruning.of(table, NOW, "?"),
+                Marks.of(table, "?"),
+                Listing.of(table, NOW, "?"));
         // The driver trims it, too.
         String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
         int question = rest.indexOf('?');

@@ -1,6 +1,8 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.internal.NameEncoding;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -9,6 +11,15 @@ import org.jspecify.annotations.Nullable;
  * statements are in each {@link Dialect}.
  */
 final class StoredLayout {
+    /** The smallest encoded name. */
+    static final String FIRST = "!";
+
+    /** Sorts behind every encoded name, because those are printable ASCII. */
+    static final String END = "\u007f";
+
+    /** Encoding can triple a name, and the column has 1,536 characters. */
+    private static final int LONGEST_MARK = 1536;
+
     private StoredLayout() {}
 
     /**
@@ -17,6 +28,19 @@ final class StoredLayout {
      */
     static String encode(String name) {
         return NameEncoding.encode(name, "");
+    }
+
+    static String decode(String encoded) {
+        return URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.UTF_8);
+    }
+
+    /** The name of the row that has this name's mark. No encoded name contains a space. */
+    static String mark(String name) {
+        String row = " " + encode(name);
+        if (row.length() > LONGEST_MARK) {
+            throw new IllegalArgumentException("the name is too long to have a mark: use at most 500 bytes of UTF-8");
+        }
+        return row;
     }
 
     /** Returns the only row of a lookup, or null. Refuses a row of an unknown format or strategy. */

@@ -12,7 +12,9 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 
 /**
@@ -117,9 +119,17 @@ final class TableBackend implements LockBackend, ServerVersions {
         Row row = connections
                 .uninterrupted(call -> Optional.ofNullable(connections.look("look at " + encoded, encoded, call)))
                 .orElse(null);
-        return row != null && row.live()
-                ? Optional.of(Holder.of(String.valueOf(row.owner), row.token, Duration.ofMillis(row.rest)))
-                : Optional.empty();
+        return row != null && row.live() ? Optional.of(row.holder()) : Optional.empty();
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return dialect.statements().listing().run(connections, prefix, limit);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return dialect.statements().marks().advance(dialect, connections, by, from, to);
     }
 
     @Override

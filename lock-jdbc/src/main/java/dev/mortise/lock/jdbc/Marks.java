@@ -1,0 +1,116 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.jdbc.TableConnections.Call;
+import dev.mortise.lock.jdbc.TableConnections.Effect;
+import dev.mortise.lock.spi.Claim;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The statements on marks, which are the same on every database. A mark is a row of the lock table with the value in
+ * {@code token}. It has an owner and never expires, so no cleanup takes it for an unused lock.
+ *
+ * @param raise in: the new value, owner, name, owner, the largest value to replace
+ * @param read in: name. Out: format, strategy, owner, value
+ * @param insert in: name, value, owner
+ */
+record Marks(String raise, String read, String insert) {
+    private static final String STRATEGY = "mark";
+    private static final long NEVER = 1L << 62;
+    private static final int SQLITE_CONSTRAINT = 19;
+
+    /** @param text a parameter that compares as the text columns do */
+    static Marks of(String table, String text) {
+        return new Marks(
+                "UPDATE " + table + " SET token = ?, owner = " + text + " WHERE name = " + text + " AND format = "
+                        + Dialect.FORMAT + " AND strategy = '" + STRATEGY + "' AND owner <> " + text
+                        + " AND token <= ?",
+                "SELECT format, strategy, owner, token FROM " + table + " WHERE name = " + text,
+                "INSERT INTO " + table + " (name, format, strategy, token, owner, lease_ms, until_ms) VALUES (" + text
+                        + ", " + Dialect.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", 0, " + NEVER + ")");
+    }
+
+    /** See {@link dev.mortise.lock.spi.LockBackend#advance}. A write is repeated only if it certainly had no effect. */
+    OptionalLong advance(Dialect dialect, TableConnections connections, Claim by, long from, long to) {
+        String name = StoredLayout.mark(by.name());
+        String owner = by.owner();
+        String tried = (from < 0 ? "read" : "set") + " the mark of " + name.strip();
+        return connections.uninterrupted(call -> {
+            for (boolean collided = false; ; ) {
+                if (from >= 0
+                        && connections.send(
+                                tried,
+                                Effect.WRITE,
+                                call,
+                                (db, since) -> db.update(raise, to, owner, name, owner, from) == 1)) {
+                    return OptionalLong.empty();
+                }
+                Mark mark = read(dialect, connections, tried, name, call);
+                if (mark != null && mark.owner().equals(owner)) {
+                    return OptionalLong.empty();
+                }
+                long value = mark == null ? 0 : mark.value();
+                if (value > from) {
+                    return OptionalLong.of(value);
+                }
+                if (mark == null) {
+                    boolean mayCollide = !collided;
+                    if (connections.send(
+                            tried, Effect.WRITE, call, (db, since) -> insert(db, mayCollide, name, to, owner))) {
+                        return OptionalLong.empty();
+                    }
+                    collided = true;
+                }
+                if (call.deadline().isOver()) {
+                    throw Failures.timeout(dialect, tried, "other clients kept changing it", "retry", false);
+                }
+            }
+        });
+    }
+
+    private @Nullable Mark read(Dialect dialect, TableConnections connections, String tried, String name, Call call)
+            throws InterruptedException {
+        List<Mark> rows = connections.send(tried, Effect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
+        if (rows.isEmpty()) {
+            return null;
+        }
+        if (!rows.get(0).known()) {
+            throw new LockStoreException(
+                    dialect.store(),
+                    tried + ": its row is not a mark of format " + Dialect.FORMAT,
+                    "use the same version of Mortise in all clients of this store, or delete that row",
+                    false,
+                    null);
+        }
+        return rows.get(0);
+    }
+
+    /** Returns false if another client has created the row. */
+    private boolean insert(Connected db, boolean mayCollide, String name, long value, String owner)
+            throws SQLException {
+        try {
+            return db.update(insert, name, value, owner) == 1;
+        } catch (SQLException e) {
+            // SQLite reports no SQLSTATE.
+            String state = e.getSQLState();
+            if (mayCollide && (state == null ? e.getErrorCode() == SQLITE_CONSTRAINT : state.startsWith("23"))) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    private record Mark(boolean known, String owner, long value) {
+        static Mark of(ResultSet row) throws SQLException {
+            String owner = row.getString(3);
+            return new Mark(
+                    row.getInt(1) == Dialect.FORMAT && STRATEGY.equals(row.getString(2)) && owner != null,
+                    String.valueOf(owner),
+                    row.getLong(4));
+        }
+    }
+}
