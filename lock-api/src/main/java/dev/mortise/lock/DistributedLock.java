@@ -4,10 +4,11 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.UnaryOperator;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,14 +35,14 @@ import org.jspecify.annotations.Nullable;
 @CheckReturnValue
 public final class DistributedLock {
     private final Engine engine;
-    private final UnaryOperator<Duration> checkLease;
+    private final Recipes recipes;
     private final String name;
     private final Duration lease;
     private final long holdAtMost;
 
-    DistributedLock(UnaryOperator<Duration> checkLease, Engine engine, String name, Duration lease, long holdAtMost) {
-        this.checkLease = checkLease;
-        this.engine = engine;
+    DistributedLock(Recipes recipes, String name, Duration lease, long holdAtMost) {
+        this.recipes = recipes;
+        this.engine = recipes.engine();
         this.name = name;
         this.lease = lease;
         this.holdAtMost = holdAtMost;
@@ -60,7 +61,7 @@ public final class DistributedLock {
      *     timeouts
      */
     public DistributedLock withLease(Duration lease) {
-        return new DistributedLock(checkLease, engine, name, checkLease.apply(lease), holdAtMost);
+        return new DistributedLock(recipes, name, engine.context().requireLease(lease), holdAtMost);
     }
 
     /**
@@ -72,8 +73,8 @@ public final class DistributedLock {
     }
 
     /**
-     * The same lock, whose leases end at most this long after they were acquired, however long the holder needs: he is
-     * told as of any {@linkplain Loss loss}.
+     * The same lock, whose leases end at most this long after they were acquired, however long the holder needs. The
+     * holder is told as of any {@linkplain Loss loss}. A hand-over keeps this deadline.
      *
      * @throws IllegalArgumentException if it is not positive
      */
@@ -81,18 +82,21 @@ public final class DistributedLock {
         if (most.isNegative() || most.isZero()) {
             throw new IllegalArgumentException("holdAtMost must be positive: " + most);
         }
-        return new DistributedLock(checkLease, engine, name, lease, Nanos.of(most));
+        return new DistributedLock(recipes, name, lease, Nanos.of(most));
+    }
+
+    /**
+     * The same lock, held for this long in total: through any number of {@linkplain Lease#detach() hand-overs}, and
+     * whether or not a process is alive to renew it. It is {@code withLease(total).holdAtMost(total)}.
+     *
+     * @throws IllegalArgumentException as {@link #withLease}
+     */
+    public DistributedLock holdFor(Duration total) {
+        return withLease(total).holdAtMost(total);
     }
 
     private Terms terms() {
         return new Terms(lease, holdAtMost);
-    }
-
-    private static long patience(Duration patience) {
-        if (patience.isNegative()) {
-            throw new IllegalArgumentException("patience must not be negative: " + patience);
-        }
-        return Nanos.of(patience);
     }
 
     /**
@@ -111,7 +115,7 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock was held all that time
      */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return engine.acquire(name, terms(), true, patience(patience));
+        return engine.acquire(name, terms(), true, Terms.patience(patience));
     }
 
     /** Waits until the lock is free, unless the store stays unavailable for the outage limit. */
@@ -126,7 +130,7 @@ public final class DistributedLock {
      * already, by a cancel, a timeout or in any other way, is released; completing it ends the wait.
      */
     public CompletableFuture<Optional<Lease>> tryAcquireAsync(Duration patience) {
-        return engine.acquireAsync(name, terms(), patience(patience));
+        return engine.acquireAsync(name, terms(), Terms.patience(patience));
     }
 
     /**
@@ -136,7 +140,8 @@ public final class DistributedLock {
      *     beside another holder. If the body threw, that is thrown, with the loss as a suppressed exception
      */
     public <E extends Exception> void run(LockBody<E> body) throws E, InterruptedException {
-        boolean unused = call(returningTrue(body));
+        Objects.requireNonNull(body, "body");
+        boolean unused = engine.runIfPresent(Optional.of(acquire()), body);
     }
 
     /**
@@ -154,7 +159,8 @@ public final class DistributedLock {
      * @return false if the lock was held all that time and the body was not run
      */
     public <E extends Exception> boolean tryRun(Duration patience, LockBody<E> body) throws E, InterruptedException {
-        return tryCall(patience, returningTrue(body)).isPresent();
+        Objects.requireNonNull(body, "body");
+        return engine.runIfPresent(tryAcquire(patience), body);
     }
 
     /** As {@link #run}, and returns the body's result, which may be null. */
@@ -188,28 +194,111 @@ public final class DistributedLock {
                 "the body of tryCall ran and returned null; return a value, or use tryRun"));
     }
 
-    private static <E extends Exception> LockFunction<Boolean, E> returningTrue(LockBody<E> body) {
+    /**
+     * Runs the body unless this slot or a later one was started before, by any client. This is <em>at most</em> once:
+     * the slot is marked before the body starts, so a crash or an exception does not repeat it. A slot is also skipped
+     * if the lock stays held for a call timeout, as by a previous run.
+     *
+     * <p>The {@linkplain #mark() mark} never expires, so use one name per job, of at most 500 bytes. The other acquire
+     * methods ignore it.
+     *
+     * @param slot the scheduled time, to the millisecond, which must be the same for all callers. Do not round the
+     *     current time down: a timer that fires early would get the previous slot
+     * @return false if the body was not run
+     * @throws IllegalStateException if the store keeps no marks, or the mark is more than a day in the future
+     * @throws LockStoreException if the store did not respond; the body has not run, but the slot may be marked
+     * @throws LeaseLostException as {@link #run}
+     */
+    public <E extends Exception> boolean tryRunOnce(Instant slot, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        return lease -> {
-            body.run(lease);
-            return true;
-        };
+        return engine.runIfPresent(tryAcquireOnce(slot), body);
     }
 
     /**
-     * Takes over a lease that was {@linkplain Lease#detach() detached}, ahead of everybody who waits, with a new, larger
-     * token. A ticket works once. After a {@link LockStoreException} call again with the same ticket: it is then the same
-     * heir that asks.
+     * As {@link #tryRunOnce}, but runs the body unless a run was started less than its interval ago. The interval is
+     * measured by the callers' wall clocks. For a job on a timer, choose one that is shorter than the timer's period.
      *
-     * @return the lease, or empty if the ticket was used, or its lease has ended
+     * @param interval zero respects the mark without moving it, and does not retry a held lock
+     */
+    public <E extends Exception> boolean tryRunAtMostEvery(Duration interval, LockBody<E> body)
+            throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        return engine.runIfPresent(tryAcquireAtMostEvery(interval), body);
+    }
+
+    /** As {@link #tryRunOnce}, but returns the lease, or empty if the job is to be skipped. */
+    public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
+        return recipes.marks().acquireOnce(name, terms(), slot);
+    }
+
+    /** As {@link #tryRunAtMostEvery}, but returns the lease, or empty if the job is to be skipped. */
+    public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
+        return recipes.marks().acquireAtMostEvery(name, terms(), interval);
+    }
+
+    /** The last slot that was started, or the end of the last interval; empty if the job has never run. */
+    public Optional<Instant> mark() {
+        return recipes.marks().get(name);
+    }
+
+    /** Forgets the mark, so that any slot can run again. After a {@link LockStoreException}, check {@link #mark()}. */
+    public void resetMark() {
+        recipes.marks().reset(name);
+    }
+
+    /** This lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
+    public ThreadLock asLock() {
+        return new ThreadLock(engine, recipes.threadHolds(), name, terms());
+    }
+
+    /**
+     * Joins the election of this name, and returns at once. The body runs whenever this candidate leads, and must
+     * return when it is interrupted. It runs on a thread of its own, so this method does not suit {@link VirtualTime}.
+     */
+    public Election elect(LockBody<?> body) {
+        Objects.requireNonNull(body, "body");
+        return electWith(held -> TermThread.start(engine, held, body));
+    }
+
+    /** Simulations script their terms. */
+    Election electWith(Function<Lease, Term> startTerm) {
+        engine.context().requireOpen();
+        Election election = new Election(engine, recipes.inspection(), name, terms(), startTerm);
+        election.campaign();
+        return election;
+    }
+
+    /**
+     * Takes over a lease that was {@linkplain Lease#detach() detached}, ahead of all waiters, with a new, larger token.
+     * A ticket works once. After a {@link LockStoreException}, retry with the same ticket on the same client.
+     *
+     * <p>If the detached lease had a deadline, from {@link #holdFor}, {@link #holdAtMost} or {@link #withoutRenewal},
+     * the new lease ends at that deadline too, by this machine's wall clock. This lock's own limit can only shorten it.
+     *
+     * @return the lease, or empty if the ticket was used or has expired
      * @throws IllegalArgumentException if the ticket is damaged, or for another name
+     * @throws IllegalStateException if the store has no hand-over
      */
     public Optional<Lease> adopt(String ticket) {
+        return engine.adopt(parse(ticket), ticket, terms());
+    }
+
+    /**
+     * Checks a ticket with one read, without using it up. Only {@link #adopt} decides who gets the lock. Throws as that
+     * method does.
+     *
+     * @return the time in which the ticket can still be adopted, or empty if it was used or has expired
+     */
+    public Optional<Duration> checkTicket(String ticket) {
+        return recipes.inspection().check(parse(ticket));
+    }
+
+    private Ticket parse(String ticket) {
         Ticket parsed = Ticket.parse(ticket);
         if (!parsed.name().equals(name)) {
             throw new IllegalArgumentException("ticket is for another lock than '" + Claim.printable(name) + "'");
         }
-        return engine.adopt(parsed, ticket, terms());
+        return parsed;
     }
 
     @Override

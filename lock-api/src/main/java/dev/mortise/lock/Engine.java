@@ -25,6 +25,7 @@ final class Engine {
     private final Undos undos;
     private final HoldTable holds;
     private final Waiters waiters;
+    private final Detachment detachment;
     private final Handover handover;
     private final Shutdown shutdown;
 
@@ -33,7 +34,8 @@ final class Engine {
         undos = new Undos(context);
         holds = new HoldTable(context, undos, hold -> new Lease(new HeldLease(hold)), this::wake);
         waiters = new Waiters(context, undos, holds);
-        handover = new Handover(context, undos, holds, this::wake);
+        detachment = new Detachment(context, undos, holds, this::wake);
+        handover = new Handover(context, undos, holds);
         shutdown = new Shutdown(context, undos, holds, waiters, handover);
     }
 
@@ -49,8 +51,8 @@ final class Engine {
         return context.guarantees();
     }
 
-    void requireOpen() {
-        context.requireOpen();
+    EngineContext context() {
+        return context;
     }
 
     Optional<Lease> acquire(String name, Terms terms, boolean wait, long patience) throws InterruptedException {
@@ -172,7 +174,7 @@ final class Engine {
 
     /** Runs the body and releases the lease. Throws if the lease was lost at any time. */
     <T extends @Nullable Object, E extends Exception> T call(Lease lease, LockFunction<T, E> body) throws E {
-        shutdown.enterBody(holdOf(lease));
+        enterBody(lease);
         T result;
         try (lease) {
             result = body.call(lease);
@@ -180,13 +182,35 @@ final class Engine {
             lease.loss().ifPresent(loss -> e.addSuppressed(new LeaseLostException(loss)));
             throw e;
         } finally {
-            shutdown.exitBody(holdOf(lease));
+            exitBody(lease);
         }
+        requireNotLost(lease);
+        return result;
+    }
+
+    /** As {@link #call}, if there is a lease. */
+    <E extends Exception> boolean runIfPresent(Optional<Lease> lease, LockBody<E> body) throws E {
+        return lease.isPresent()
+                && this.<Boolean, E>call(lease.get(), held -> {
+                    body.run(held);
+                    return true;
+                });
+    }
+
+    /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
+    void enterBody(Lease lease) {
+        shutdown.enterBody(holdOf(lease));
+    }
+
+    void exitBody(Lease lease) {
+        shutdown.exitBody(holdOf(lease));
+    }
+
+    static void requireNotLost(Lease lease) {
         Optional<Loss> loss = lease.loss();
         if (loss.isPresent()) {
             throw new LeaseLostException(loss.get());
         }
-        return result;
     }
 
     /** See {@link Shutdown#close}. */
@@ -285,7 +309,7 @@ final class Engine {
 
         @Override
         public Ticket detach() {
-            return handover.detach(hold);
+            return detachment.detach(hold);
         }
     }
 }

@@ -5,11 +5,14 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import java.security.SecureRandom;
+import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
@@ -136,14 +139,59 @@ final class EngineContext {
         return new IllegalStateException("this client of " + store + " is closed");
     }
 
-    void requireOpen() {
+    boolean isOpen() {
         mutex.lock();
         try {
-            if (closed) {
-                throw closedException();
-            }
+            return !closed;
         } finally {
             mutex.unlock();
+        }
+    }
+
+    void requireOpen() {
+        if (!isOpen()) {
+            throw closedException();
+        }
+    }
+
+    void requireHandover() {
+        if (!guarantees.outlivesClient()) {
+            throw new IllegalStateException(store + " cannot hand a lease over: "
+                    + guarantees.whyNoHandover().orElse("its backend does not declare outlivesClient")
+                    + ". Use Redis, etcd or a database such as jdbc:sqlite for this lock (LockStores.withHandover"
+                    + " selects one), or keep a reservation row with a deadline and lock only to change it");
+        }
+    }
+
+    /** Checks a lease that a user asks for, and fits it to the store. */
+    Duration requireLease(Duration asked) {
+        return LeaseLengths.require(asked, guarantees, Duration.ofNanos(callTimeout), store);
+    }
+
+    Duration fitLease(Duration asked) {
+        return LeaseLengths.fit(asked, guarantees);
+    }
+
+    int randomIndex(int bound) {
+        mutex.lock();
+        try {
+            return jitter.nextInt(bound);
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    /** Waits until the future is complete or the time has passed. Not under the mutex. */
+    void await(CompletableFuture<?> done, long nanos) throws InterruptedException {
+        if (time instanceof SystemTime) {
+            // Not on the client's timer, which stops when the client closes.
+            CountDownLatch latch = new CountDownLatch(1);
+            CompletableFuture<?> unused = done.whenComplete((value, error) -> latch.countDown());
+            boolean unusedResult = latch.await(nanos, TimeUnit.NANOSECONDS);
+        } else {
+            CompletableFuture<Void> timeout = new CompletableFuture<>();
+            time.schedule(Duration.ofNanos(Math.max(0, nanos)), () -> timeout.complete(null));
+            workers.here().await(CompletableFuture.anyOf(done, timeout));
         }
     }
 
@@ -195,6 +243,16 @@ final class EngineContext {
     /** The time within which the store expires this claim, even if its request is still in flight. */
     long expiryBound(Claim claim) {
         return Nanos.of(guarantees.freedWithin(claim.lease())) + callTimeout;
+    }
+
+    /** Runs a call that does not wait for a lock, and so cannot be interrupted. */
+    static <T> T resultUninterruptibly(Workers.Here here, CompletableFuture<T> done) {
+        here.awaitUninterruptibly(done);
+        try {
+            return result(done);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
     }
 
     /** The result of a completed future; a failure is thrown unwrapped. */

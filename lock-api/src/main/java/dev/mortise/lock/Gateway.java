@@ -30,6 +30,11 @@ interface Gateway {
 
     void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done);
 
+    /** The default is for scripted stores, which keep nothing per claim in the client. */
+    default void detached(Grant grant, Executor on, Answer<Boolean> done) {
+        on.execute(() -> done.come(true, null));
+    }
+
     /** A read that shows whether the store responds. The default is for scripted stores, which have no reads. */
     default void ping(String name, Executor on, Answer<Boolean> done) {
         on.execute(() -> done.come(true, null));
@@ -102,6 +107,16 @@ interface Gateway {
         @Override
         public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
             on.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
+        }
+
+        @Override
+        public void detached(Grant grant, Executor on, Answer<Boolean> done) {
+            on.execute(() -> run(
+                    () -> {
+                        backend.detached(grant);
+                        return true;
+                    },
+                    done));
         }
 
         @Override

@@ -3,101 +3,31 @@ package dev.mortise.lock;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import java.time.Duration;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Detaches a lease into a ticket, and adopts a ticket as a new lease. */
+/** Adopts a ticket as a new lease. */
 final class Handover {
     private final Map<String, Heir> heirs = new HashMap<>();
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
-    private final Consumer<String> onFreed;
 
-    Handover(EngineContext context, Undos undos, HoldTable holds, Consumer<String> onFreed) {
+    Handover(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
-        this.onFreed = onFreed;
     }
 
-    /** The claim that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
-    private record Heir(Claim claim, Alarms.Alarm forget) {}
-
-    Ticket detach(Hold hold) {
-        if (!context.guarantees().outlivesClient()) {
-            throw new IllegalStateException("leases of " + context.store()
-                    + " die with their client and cannot be detached; a store that can is one whose"
-                    + " guarantees say outlivesClient, such as jdbc:sqlite");
-        }
-        Workers.Here here = context.workers().here();
-        while (true) {
-            CompletableFuture<Void> landed;
-            Grant before;
-            boolean ours = false;
-            holds.requireHeld(hold);
-            context.lock();
-            try {
-                before = hold.grant();
-                if (!hold.isActive()) {
-                    continue; // requireHeld throws the reason.
-                }
-                landed = hold.nextRenewal();
-                // A grant has at most one renewal in flight, so wait for a running one first.
-                if (!hold.isRenewing()) {
-                    ours = true;
-                    holds.renew(List.of(hold), here);
-                }
-            } finally {
-                context.unlock();
-            }
-            here.awaitUninterruptibly(landed);
-            if (ours) {
-                return detached(hold, before);
-            }
-        }
-    }
-
-    private Ticket detached(Hold hold, Grant before) {
-        holds.requireHeld(hold);
-        context.lock();
-        try {
-            if (!hold.isActive() || hold.grant() == before) {
-                throw new LockStoreException(
-                        context.store(),
-                        "the renewal that must come before a hand-over of '"
-                                + Claim.printable(hold.claim().name()) + "' was not confirmed",
-                        "the lease goes on; try again",
-                        true,
-                        null);
-            }
-            holds.end(hold, Hold.State.DETACHED);
-            long now = context.now();
-            context.events()
-                    .tell(
-                            LockEvent.Kind.RELEASED,
-                            hold.claim(),
-                            hold.token(),
-                            now - hold.acquiredAt(),
-                            hold.end() - now,
-                            null);
-            onFreed.accept(hold.claim().name());
-            return new Ticket(
-                    hold.claim().name(),
-                    hold.claim().owner(),
-                    hold.grant().token(),
-                    hold.grant().lease());
-        } finally {
-            context.unlock();
-        }
-    }
+    /** The owner that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
+    private record Heir(String owner, Alarms.Alarm forget) {}
 
     Optional<Lease> adopt(Ticket ticket, String ticketText, Terms terms) {
+        context.requireHandover();
         Claim heldClaim = Claim.of(ticket.name(), ticket.owner(), ticket.lease());
         Workers.Here here = context.workers().here();
         CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
@@ -108,12 +38,17 @@ final class Handover {
                 throw context.closedException();
             }
             long now = context.now();
-            Claim heir = heirs.computeIfAbsent(ticketText, text -> {
-                        long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(terms.lease()));
-                        Alarms.Alarm forget = context.alarms().at(now + keep, () -> heirs.remove(text));
-                        return new Heir(Claim.of(ticket.name(), context.newOwner(), terms.lease()), forget);
+            long rest = ticket.untilDeadline(context.time());
+            if (rest == 0) {
+                return Optional.empty();
+            }
+            Duration lease = heirLease(ticket, terms, rest);
+            String owner = heirs.computeIfAbsent(ticketText, text -> {
+                        long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(lease));
+                        return new Heir(context.newOwner(), context.alarms().at(now + keep, () -> heirs.remove(text)));
                     })
-                    .claim();
+                    .owner();
+            Claim heir = Claim.of(ticket.name(), owner, lease);
             Grant held = heldClaim.granted(ticket.lease(), ticket.token(), now);
             context.gateway()
                     .adopt(
@@ -123,7 +58,8 @@ final class Handover {
                             (grant, error) -> { // No grant and no error: the ticket is used or expired.
                                 context.lock();
                                 try {
-                                    adopted(ticketText, heir, terms, grant, error, caller, done);
+                                    long limit = Math.min(terms.holdAtMost(), ticket.untilDeadline(context.time()));
+                                    adopted(ticketText, heir, limit, grant, error, caller, done);
                                 } finally {
                                     context.unlock();
                                 }
@@ -131,18 +67,22 @@ final class Handover {
         } finally {
             context.unlock();
         }
-        here.awaitUninterruptibly(done);
-        try {
-            return EngineContext.result(done);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e); // adopt does not wait, so a backend cannot have been interrupted
+        return EngineContext.resultUninterruptibly(here, done);
+    }
+
+    /** A hold with a deadline keeps the length of its lease, so that its next ticket is valid for as long. */
+    private Duration heirLease(Ticket ticket, Terms terms, long rest) {
+        if (rest == Nanos.FOREVER) {
+            return terms.lease();
         }
+        long lease = Math.max(Nanos.of(ticket.lease()), Nanos.of(terms.lease()));
+        return context.fitLease(Duration.ofNanos(Math.min(rest, lease)));
     }
 
     private void adopted(
             String ticket,
             Claim claim,
-            Terms terms,
+            long holdAtMost,
             @Nullable Grant grant,
             @Nullable Throwable error,
             Caller caller,
@@ -157,7 +97,7 @@ final class Handover {
             return;
         }
         Heir heir = heirs.remove(ticket);
-        if (heir == null || !heir.claim().equals(claim)) {
+        if (heir == null || !heir.owner().equals(claim.owner())) {
             done.complete(Optional.empty()); // Another thread adopted the same ticket first.
             return;
         }
@@ -167,7 +107,7 @@ final class Handover {
             return;
         }
         long now = context.now();
-        Hold hold = new Hold(grant, context.tokens(), 0, terms.holdAtMost(), now, caller);
+        Hold hold = new Hold(grant, context.tokens(), 0, holdAtMost, now, caller);
         if (context.isClosed() || hold.isExpired(now) || holds.outdated(grant)) {
             undos.add(claim, hold.token(), false);
             done.complete(Optional.empty());

@@ -135,6 +135,15 @@ final class Hold {
         return end;
     }
 
+    /** Whether the user has limited the hold, to end at {@link #limit()}. */
+    boolean isLimited() {
+        return fixedEnd - acquiredAt < Nanos.FOREVER;
+    }
+
+    long limit() {
+        return fixedEnd;
+    }
+
     State state() {
         return state;
     }

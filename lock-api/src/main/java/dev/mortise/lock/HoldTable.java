@@ -299,7 +299,9 @@ final class HoldTable {
                     : context.tokens()
                             .leaseToken(
                                     Math.min(holder.token(), context.tokens().largestStoreToken()), 0);
-            return Holder.of(holder.owner(), token, holder.rest());
+            return holder.lease()
+                    .map(lease -> Holder.of(holder.owner(), token, holder.rest(), lease))
+                    .orElseGet(() -> Holder.of(holder.owner(), token, holder.rest()));
         } finally {
             context.unlock();
         }

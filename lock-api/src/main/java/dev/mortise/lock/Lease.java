@@ -157,14 +157,15 @@ public final class Lease implements AutoCloseable {
 
     /**
      * Prepares a hand-over: renews once and, when that is confirmed, ends this handle without releasing the lock. Nobody
-     * renews it until {@link DistributedLock#adopt} takes it over with the ticket, in any process; the ticket is good for
-     * one full lease. If nobody does, the lock becomes free by itself. {@link LockClient#close()} does not release it.
+     * renews it until {@link DistributedLock#adopt} takes it over with the ticket, in any process. The ticket is valid
+     * for one full lease, but never past the deadline of {@link DistributedLock#holdFor} or {@link
+     * DistributedLock#holdAtMost}; then the lock becomes free. {@link LockClient#close()} does not release it.
      *
-     * @return the ticket: text for a URL, a file or a message. Who has it can take the lock
+     * @return the ticket: URL-safe text. Anyone who has it can take the lock
      * @throws LeaseLostException if the lease was lost
-     * @throws LockStoreException if the renewal was not confirmed; the lease goes on
-     * @throws IllegalStateException if it was released or detached before, or if leases of this store die with their
-     *     client; names those that live on
+     * @throws LockStoreException if the store did not respond. If the renewal failed, the lease continues; after a
+     *     later failure the lock is released. {@link #isHeld()} tells which
+     * @throws IllegalStateException if it was released or detached before, or if the store has no hand-over
      */
     @CheckReturnValue
     public String detach() {

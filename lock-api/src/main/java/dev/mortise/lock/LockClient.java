@@ -19,11 +19,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -40,8 +43,8 @@ import org.jspecify.annotations.Nullable;
  *
  * It does not keep a process from working after its lease has run out: no lock can, since a process may be stopped between
  * any check and the write that follows. It gives every lease a fencing token, and the protected resource rejects the older
- * one. It does not bind locks to threads, and does not implement {@link java.util.concurrent.locks.Lock}, which cannot
- * tell of a loss. It does not order waiters of different clients unless its store is {@linkplain Guarantees#fair() fair}; on
+ * one. It does not bind leases to threads; {@link DistributedLock#asLock()} gives a reentrant view that
+ * does. It does not order waiters of different clients unless its store is {@linkplain Guarantees#fair() fair}; on
  * others up to four who wait in one client can be served in a row ({@linkplain DistributedLock in turn}).
  *
  * <h2>What it does</h2>
@@ -62,17 +65,16 @@ public final class LockClient implements AutoCloseable {
 
     private final LockBackend backend;
     private final Engine engine;
+    private final Recipes recipes;
     private final Duration lease;
-    private final Duration callTimeout;
     private final @Nullable SystemTime ownTime;
 
-    private LockClient(
-            LockBackend backend, Engine engine, Duration lease, Duration callTimeout, @Nullable SystemTime ownTime) {
+    private LockClient(LockBackend backend, Engine engine, Duration lease, @Nullable SystemTime ownTime) {
         this.backend = backend;
         this.engine = engine;
-        this.callTimeout = callTimeout;
+        this.recipes = new Recipes(engine, backend);
         this.ownTime = ownTime;
-        this.lease = requireLease(lease);
+        this.lease = engine.context().requireLease(lease);
     }
 
     /**
@@ -125,7 +127,30 @@ public final class LockClient implements AutoCloseable {
      * @throws IllegalArgumentException if it is none
      */
     public DistributedLock lock(String name) {
-        return new DistributedLock(this::requireLease, engine, Claim.requireName(name), lease, Nanos.FOREVER);
+        return new DistributedLock(recipes, Claim.requireName(name), lease, Nanos.FOREVER);
+    }
+
+    /**
+     * Several locks that are acquired together, without deadlock. Does no I/O.
+     *
+     * @param names 1 to 32 different names, in any order; repeated ones count once
+     */
+    public LockSet all(Collection<String> names) {
+        return new LockSet(engine, names, new Terms(lease, Nanos.FOREVER));
+    }
+
+    /** As {@link #all(Collection)}. */
+    public LockSet all(String... names) {
+        return all(Arrays.asList(names));
+    }
+
+    /**
+     * A limit of {@code count} holders at a time. Does no I/O.
+     *
+     * @param count 1 to 32
+     */
+    public Permits permits(String name, int count) {
+        return new Permits(engine, recipes.permitQueues(), name, count, new Terms(lease, Nanos.FOREVER));
     }
 
     /**
@@ -134,9 +159,35 @@ public final class LockClient implements AutoCloseable {
      * @throws LockStoreException if the store did not answer
      */
     public Optional<Holder> holder(String name) {
-        Claim.requireName(name);
-        engine.requireOpen();
-        return backend.holder(name).map(holder -> engine.shown(name, holder));
+        return recipes.inspection().holder(Claim.requireName(name));
+    }
+
+    /**
+     * The held locks whose names start with {@code prefix}, sorted by name. For people and logs: it is not a snapshot.
+     * If there are more than {@code limit}, the store chooses which to return.
+     *
+     * @param prefix literal text; empty for all locks
+     * @throws IllegalStateException if the store {@linkplain Guarantees#lists() cannot list}
+     * @throws LockStoreException if the store did not respond
+     */
+    public SortedMap<String, Holder> holders(String prefix, int limit) {
+        return recipes.inspection().holders(prefix, limit);
+    }
+
+    /**
+     * Takes a lock from a holder that is stuck, without ever admitting a second holder. The holder loses its lease at
+     * its next renewal, and the lock stays closed for one more full lease, whether or not this client stays open. A
+     * ticket with a deadline has no holder, so its lock is freed at once.
+     *
+     * @param owner the {@link Holder#owner()} to remove; a later holder is left alone
+     * @return the time within which the lock is free, or empty if that owner does not hold it
+     * @throws IllegalStateException if the store has no hand-over; the message names the process to stop
+     * @throws LockStoreException if the store did not respond; the lock may have been revoked
+     */
+    @CanIgnoreReturnValue
+    public Optional<Duration> revoke(String name, String owner) {
+        return new Revocation(engine.context(), backend)
+                .revoke(Claim.requireName(name), Objects.requireNonNull(owner, "owner"));
     }
 
     /**
@@ -146,7 +197,7 @@ public final class LockClient implements AutoCloseable {
      * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one call
      * timeout for them. It then waits for the releases, until the store has acknowledged none for a call timeout. The
      * lock of a body that runs longer is not renewed, but stays held until the body returns or the lease ends; the
-     * connections close then. Bodies are not interrupted.
+     * connections close then. Only the body of an {@link Election} is interrupted.
      */
     @Override
     public void close() {
@@ -155,35 +206,6 @@ public final class LockClient implements AutoCloseable {
                 backend.close();
             }
         });
-    }
-
-    /** A renewal comes at a third of the lease, and should have time for a retry. */
-    private static void requireRetries(Duration lease, Duration callTimeout) {
-        if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
-            throw new IllegalArgumentException(
-                    "lease " + lease + " is shorter than four call timeouts of " + callTimeout
-                            + ", so that a renewal could not be tried again; ask for a longer lease, or set the option"
-                            + " call-timeout to at most "
-                            + lease.dividedBy(4));
-        }
-    }
-
-    Duration requireLease(Duration asked) {
-        Guarantees g = engine.guarantees();
-        if (asked.isNegative() || asked.isZero()) {
-            throw new IllegalArgumentException("lease must be positive: " + asked);
-        }
-        if (asked.compareTo(g.longestLease()) > 0) {
-            throw new IllegalArgumentException(
-                    "lease " + asked + " is longer than " + engine.store() + " allows: " + g.longestLease());
-        }
-        if (asked.toSeconds() < 1) {
-            requireRetries(asked, callTimeout);
-        }
-        Duration lease = asked.compareTo(g.shortestLease()) < 0 ? g.shortestLease() : asked;
-        long unit = Nanos.of(g.granularity());
-        long units = (Nanos.of(lease) + unit - 1) / unit;
-        return lease.compareTo(Duration.ofNanos(Nanos.FOREVER)) >= 0 ? lease : Duration.ofNanos(units * unit);
     }
 
     @Override
@@ -306,7 +328,7 @@ public final class LockClient implements AutoCloseable {
             } else if (callTimeout.isNegative() || callTimeout.isZero()) {
                 throw new IllegalArgumentException("call-timeout must be positive: " + callTimeout);
             }
-            requireRetries(lease, callTimeout);
+            LeaseLengths.requireRetries(lease, callTimeout);
             String label = shownAs(this.label);
             Duration outageLimit = this.outageLimit != null
                     ? this.outageLimit
@@ -334,7 +356,7 @@ public final class LockClient implements AutoCloseable {
                         workers,
                         new EngineSettings(callTimeout, outageLimit, label, tokenEpoch),
                         listeners));
-                return new LockClient(opened, engine, lease, callTimeout, ownTime);
+                return new LockClient(opened, engine, lease, ownTime);
             } catch (RuntimeException e) {
                 if (backend == null) {
                     opened.close();

@@ -86,50 +86,71 @@ public final class LockStores implements AutoCloseable {
     }
 
     /**
+     * As {@link #at}, among the stores that can {@linkplain Lease#detach() hand a lease over}. The two methods may
+     * choose different stores, so all code that locks a given name must use the same one.
+     */
+    public synchronized LockClient withHandover(Stakes stakes) {
+        return choose(stakes, true);
+    }
+
+    /**
      * The client of the weakest store that suffices; of two alike, the first given.
      *
      * @throws StakesNotMetException if none suffices; says what each lacks, and which modules found would do
      * @throws LockStoreException if that store cannot be used; another is not taken in its place
      */
     public synchronized LockClient at(Stakes stakes) {
+        return choose(stakes, false);
+    }
+
+    private static boolean suffices(Guarantees has, Stakes stakes, boolean handover) {
+        return has.consistency().compareTo(stakes.least()) >= 0 && (!handover || has.outlivesClient());
+    }
+
+    private static String describe(Guarantees has, boolean handover) {
+        return has.consistency() + (handover && !has.outlivesClient() ? " without hand-over" : "");
+    }
+
+    private LockClient choose(Stakes stakes, boolean handover) {
         if (closed) {
             throw new IllegalStateException("these stores are closed");
         }
         Store weakest = null;
         for (Store store : stores) {
             Consistency has = store.declared.consistency();
-            if (has.compareTo(stakes.least()) >= 0
+            if (suffices(store.declared, stakes, handover)
                     && (weakest == null || has.compareTo(weakest.declared.consistency()) < 0)) {
                 weakest = store;
             }
         }
         if (weakest == null) {
-            throw new StakesNotMetException(lacking(stakes));
+            throw new StakesNotMetException(lacking(stakes, handover));
         }
         LockClient client = weakest.client;
         if (client == null) {
             client = LockClient.builderFor(Objects.requireNonNull(weakest.address))
                     .build();
         }
-        Consistency found = client.guarantees().consistency();
-        if (found.compareTo(stakes.least()) < 0) {
+        if (!suffices(client.guarantees(), stakes, handover)) {
             if (weakest.client == null) {
                 client.close();
             }
             throw new StakesNotMetException("stakes " + stakes + " need " + stakes.least() + ", but " + weakest.shown
-                    + ", declared as " + weakest.declared.consistency() + ", turned out to give " + found);
+                    + ", declared as " + weakest.declared.consistency() + ", turned out to give "
+                    + describe(client.guarantees(), handover));
         }
         weakest.client = client;
         return client;
     }
 
-    private String lacking(Stakes stakes) {
-        StringBuilder why = new StringBuilder("stakes " + stakes + " need " + stakes.least() + " or stronger;");
+    private String lacking(Stakes stakes, boolean handover) {
+        StringBuilder why = new StringBuilder("stakes " + stakes + " need " + stakes.least() + " or stronger"
+                + (handover ? ", with hand-over;" : ";"));
         for (Store store : stores) {
             why.append(" ")
                     .append(store.shown)
                     .append(" is ")
-                    .append(store.declared.consistency())
+                    .append(describe(store.declared, handover))
                     .append(";");
         }
         why.append(" modules found:").append(providers.loaded().isEmpty() ? " none" : "");
@@ -138,8 +159,8 @@ public final class LockStores implements AutoCloseable {
                     .forEach((scheme, g) -> why.append(" ")
                             .append(scheme)
                             .append(" (")
-                            .append(g.consistency())
-                            .append(g.consistency().compareTo(stakes.least()) >= 0 ? ", would do)" : ")"));
+                            .append(describe(g, handover))
+                            .append(suffices(g, stakes, handover) ? ", would do)" : ")"));
         }
         return why.toString();
     }

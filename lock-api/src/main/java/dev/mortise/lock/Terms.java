@@ -8,4 +8,12 @@ import java.time.Duration;
  *
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
  */
-record Terms(Duration lease, long holdAtMost) {}
+record Terms(Duration lease, long holdAtMost) {
+    /** Checks a user's patience, and converts it to nanoseconds. */
+    static long patience(Duration patience) {
+        if (patience.isNegative()) {
+            throw new IllegalArgumentException("patience must not be negative: " + patience);
+        }
+        return Nanos.of(patience);
+    }
+}

@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -38,6 +39,13 @@ record Ticket(String name, String owner, long token, Duration lease) {
         } catch (IOException | IllegalArgumentException e) {
             throw new IllegalArgumentException("ticket is damaged", e);
         }
+    }
+
+    /** Nanoseconds until the hold's deadline: zero after it, and {@link Nanos#FOREVER} if it has none. */
+    long untilDeadline(TimeSource time) {
+        return TicketOwners.deadline(owner)
+                .map(deadline -> Nanos.of(Duration.between(time.wallClock(), deadline)))
+                .orElse(Nanos.FOREVER);
     }
 
     private static String text(DataInputStream in) throws IOException {

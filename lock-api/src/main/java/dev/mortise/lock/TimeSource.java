@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import java.time.Duration;
+import java.time.Instant;
 
 /**
  * The clock that a client lives by: a monotonic ticker and a timer. {@link LockClient} uses the machine's; tests use
@@ -14,6 +15,11 @@ public interface TimeSource {
 
     /** Nanoseconds from an arbitrary fixed point; never goes back. */
     long nanoTime();
+
+    /** The time of day, for intervals of jobs and deadlines of tickets. Exclusion never depends on it. */
+    default Instant wallClock() {
+        return Instant.now();
+    }
 
     /**
      * Runs {@code task} once, {@code delay} from now or later, on a thread of this source's choice. The client's tasks

@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.PriorityQueue;
 import java.util.function.BooleanSupplier;
@@ -16,6 +17,8 @@ import org.jspecify.annotations.Nullable;
  * over. Drive one instance from one thread; let others wait with {@link DistributedLock#tryAcquireAsync}.
  */
 public final class VirtualTime implements TimeSource {
+    private static final Instant ORIGIN = Instant.parse("2026-01-01T00:00:00Z");
+
     private final PriorityQueue<Event> events = new PriorityQueue<>();
     private long now;
     private long order;
@@ -33,6 +36,12 @@ public final class VirtualTime implements TimeSource {
     @Override
     public synchronized long nanoTime() {
         return now;
+    }
+
+    /** Starts at 2026-01-01T00:00:00Z, and moves with this clock. */
+    @Override
+    public Instant wallClock() {
+        return ORIGIN.plusNanos(nanoTime());
     }
 
     @Override

@@ -18,12 +18,14 @@ class EngineLayersTest {
     private static final List<List<Class<?>>> LAYERS = List.of(
             List.of(Hold.class),
             List.of(EngineContext.class),
-            List.of(Undos.class),
+            List.of(Undos.class, Backoff.class, Revocation.class),
             List.of(HoldTable.class, Waiter.class),
             List.of(Outages.class),
-            List.of(Waiters.class, Handover.class),
+            List.of(Waiters.class, Handover.class, Detachment.class),
             List.of(Shutdown.class),
             List.of(Engine.class),
+            List.of(Marks.class, Inspection.class, ThreadLock.class, TermThread.class, LockSet.class, Permits.class),
+            List.of(Recipes.class, Election.class),
             List.of(DistributedLock.class),
             List.of(LockClient.class),
             List.of(LockStores.class));

@@ -62,7 +62,7 @@ class ScheduleTest extends VirtualTimeProperty {
         final List<SimulatedClient> clients = new ArrayList<>();
         final List<Wait> waits = new ArrayList<>();
         final List<Known> leases = new ArrayList<>();
-        final List<String[]> tickets = new ArrayList<>();
+        final List<Detached> tickets = new ArrayList<>();
         final List<String> log = new ArrayList<>();
         int adoptions;
 
@@ -73,6 +73,8 @@ class ScheduleTest extends VirtualTimeProperty {
                 clients.add(new SimulatedClient(i, world, fair ? new TurnsTest.Fair(store, false) : store));
             }
         }
+
+        private record Detached(String name, String ticket, boolean bounded) {}
 
         /** An acquire under way. */
         private final class Wait {
@@ -207,22 +209,22 @@ class ScheduleTest extends VirtualTimeProperty {
                     if (!known.client.isStopped() && known.client.fates.isEmpty()) {
                         say("detach " + client.number + " " + known.lease);
                         try {
-                            tickets.add(new String[] {known.lease.name(), known.lease.detach()});
+                            tickets.add(new Detached(known.lease.name(), known.lease.detach(), known.bounded));
                         } catch (LockException | IllegalStateException e) {
                             say("  refused: " + e.getMessage());
                         }
                     }
                 });
             } else if (!tickets.isEmpty() && !client.isStopped()) {
-                String[] ticket = tickets.get(random.nextInt(tickets.size()));
-                say("adopt " + client.number + " " + ticket[0]);
+                Detached ticket = tickets.get(random.nextInt(tickets.size()));
+                say("adopt " + client.number + " " + ticket.name());
                 if (!client.fates.contains(SimulatedClient.Fate.HUNG)) { // adopt has no way round a backend that hangs
                     try {
                         client.engine
-                                .adopt(Ticket.parse(ticket[1]), ticket[1], new Terms(LEASE, Nanos.FOREVER))
+                                .adopt(Ticket.parse(ticket.ticket()), ticket.ticket(), new Terms(LEASE, Nanos.FOREVER))
                                 .ifPresent(lease -> {
                                     adoptions++;
-                                    took(client, lease, 0, null);
+                                    took(client, lease, 0, null, ticket.bounded());
                                 });
                     } catch (LockStoreException e) {
                         say("  unknown: " + e.getMessage());
@@ -277,8 +279,8 @@ class ScheduleTest extends VirtualTimeProperty {
             }
         }
 
-        private void took(SimulatedClient client, Lease lease, long largestBefore, Wait wait) {
-            Known known = new Known(client, lease, wait != null && wait.bounded);
+        private void took(SimulatedClient client, Lease lease, long largestBefore, Wait wait, boolean bounded) {
+            Known known = new Known(client, lease, bounded);
             known.evicted = wait != null && wait.evicted;
             // Also while it was on its way to its caller.
             known.disturbed = !client.fates.isEmpty() || client.isStopped() || (wait != null && wait.disturbed);
@@ -302,7 +304,9 @@ class ScheduleTest extends VirtualTimeProperty {
                 if (wait.future.isDone()) {
                     waits.remove(wait);
                     if (!wait.future.isCompletedExceptionally()) {
-                        wait.future.join().ifPresent(lease -> took(wait.client, lease, wait.largestToken, wait));
+                        wait.future
+                                .join()
+                                .ifPresent(lease -> took(wait.client, lease, wait.largestToken, wait, wait.bounded));
                     }
                 } else {
                     rule(

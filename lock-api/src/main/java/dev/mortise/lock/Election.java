@@ -1,0 +1,210 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Holder;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One candidate for the leadership of a name. For any thread.
+ *
+ * <pre>{@code
+ * Election election = locks.lock("scheduler").elect(lease -> {
+ *     while (true) {
+ *         dispatch(queue.take(), lease.token());   // until interrupted
+ *     }
+ * });
+ * }</pre>
+ *
+ * <p>Each time the candidate gets the lock, the body runs on a new daemon thread. The lease's token is the term: it
+ * grows from leader to leader, and the resource should reject older ones.
+ *
+ * <p>The body is interrupted when the lease is lost, when only a fifth of it is left without a confirmed renewal, and by
+ * {@link #resign}, {@link #close} and {@link LockClient#close}. The lock is released after the body has returned or
+ * thrown. The candidate then pauses for one to two seconds, and campaigns again. It retries every store failure.
+ */
+public final class Election implements AutoCloseable {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    /** With jitter, at least a second: long enough for a candidate that polls the store to get the lock first. */
+    private static final long FIRST_DELAY = TimeUnit.SECONDS.toNanos(2);
+
+    private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(16);
+
+    private record Leadership(Lease lease, Term term) {}
+
+    private final Engine engine;
+    private final EngineContext context;
+    private final Inspection inspection;
+    private final String name;
+    private final Terms terms;
+    private final Function<Lease, Term> startTerm;
+
+    /** Guards the fields below. The engine's mutex may be taken under it. */
+    private final Object monitor = new Object();
+
+    private Backoff backoff;
+    private @Nullable CompletableFuture<Optional<Lease>> campaign;
+    private @Nullable Leadership current;
+    private boolean steppingDown;
+    private boolean closed;
+
+    Election(Engine engine, Inspection inspection, String name, Terms terms, Function<Lease, Term> startTerm) {
+        this.engine = engine;
+        this.context = engine.context();
+        this.inspection = inspection;
+        this.name = name;
+        this.terms = terms;
+        this.startTerm = startTerm;
+        backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+    }
+
+    /** This candidate's lease while it leads; empty from the moment it is told to step down. No I/O. */
+    public Optional<Lease> lease() {
+        synchronized (monitor) {
+            return current == null || steppingDown
+                    ? Optional.empty()
+                    : Optional.of(current.lease()).filter(Lease::isHeld);
+        }
+    }
+
+    /**
+     * The current leader, whichever candidate it is. {@link Holder#label()} is its client's {@linkplain
+     * LockClient.Builder#label label}, which can be its address. It can be out of date when it arrives.
+     *
+     * @throws LockStoreException if the store did not respond
+     */
+    public Optional<Holder> leader() {
+        return inspection.holder(name);
+    }
+
+    /** Interrupts the body if this candidate leads, and does not wait for it. The candidate stays in the election. */
+    public void resign() {
+        synchronized (monitor) {
+            if (current != null) {
+                steppingDown = true;
+                current.term().interrupt();
+            }
+        }
+    }
+
+    /**
+     * Leaves the election, and waits at most one call timeout for the body. A body that runs longer keeps the lock until
+     * it returns. Idempotent.
+     */
+    @Override
+    public void close() {
+        Leadership last;
+        CompletableFuture<?> pending;
+        synchronized (monitor) {
+            closed = true;
+            resign();
+            last = current;
+            pending = campaign;
+        }
+        if (pending != null) {
+            pending.cancel(false);
+        }
+        if (last != null && !last.term().isCaller()) {
+            try {
+                context.await(last.term().ended(), context.callTimeout());
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    void campaign() {
+        CompletableFuture<Optional<Lease>> next;
+        synchronized (monitor) {
+            if (closed || !context.isOpen()) {
+                return;
+            }
+            try {
+                next = engine.acquireAsync(name, terms, Nanos.FOREVER);
+            } catch (RuntimeException e) {
+                next = CompletableFuture.failedFuture(e);
+            }
+            campaign = next;
+        }
+        CompletableFuture<?> unused = next.whenComplete((lease, error) -> {
+            if (error == null && lease.isPresent()) {
+                lead(lease.get());
+            } else {
+                campaignLater(error);
+            }
+        });
+    }
+
+    private void lead(Lease lease) {
+        Term term = null;
+        Throwable failure = null;
+        synchronized (monitor) {
+            if (!closed) {
+                try {
+                    term = startTerm.apply(lease);
+                    current = new Leadership(lease, term);
+                    steppingDown = false;
+                    backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+                } catch (RuntimeException | OutOfMemoryError e) {
+                    failure = e; // The JVM could not start a thread.
+                }
+            }
+        }
+        if (term == null) {
+            lease.close();
+            campaignLater(failure);
+            return;
+        }
+        lease.onLoss(loss -> stepDown(lease));
+        watch(lease, lease.remaining().dividedBy(5));
+        CompletableFuture<?> unused = term.ended().thenRun(() -> campaignLater(null));
+    }
+
+    /** Stops the body while the lease is still valid, so that it can finish before another leader starts. */
+    private void watch(Lease lease, Duration reserve) {
+        Duration spare = lease.remaining().minus(reserve);
+        if (spare.isNegative() || spare.isZero()) {
+            stepDown(lease);
+        } else {
+            schedule(spare, () -> watch(lease, reserve));
+        }
+    }
+
+    private void stepDown(Lease lease) {
+        synchronized (monitor) {
+            if (current != null && current.lease().equals(lease)) {
+                resign();
+            }
+        }
+    }
+
+    private void campaignLater(@Nullable Throwable failure) {
+        synchronized (monitor) {
+            current = null;
+            if (closed || !context.isOpen()) {
+                return;
+            }
+            schedule(Duration.ofNanos(backoff.next()), this::campaign);
+        }
+        if (failure != null) {
+            LOG.log(Level.WARNING, this + " retries after a failure: " + failure);
+        }
+    }
+
+    private void schedule(Duration delay, Runnable task) {
+        context.time().schedule(delay, () -> context.workers().waiting().execute(task));
+    }
+
+    @Override
+    public String toString() {
+        return "the election of '" + Claim.printable(name) + "' in " + engine.store();
+    }
+}

@@ -1,0 +1,72 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.spi.Claim;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+
+/**
+ * The leases of a {@link LockSet}. Each name has its own token; the set has none. If one lease is lost, the others stay
+ * held until {@link #close()}. For any thread.
+ */
+public final class Leases implements AutoCloseable {
+    private final List<Lease> leases;
+
+    Leases(List<Lease> leases) {
+        this.leases = List.copyOf(leases);
+    }
+
+    /**
+     * The lease of one name.
+     *
+     * @throws IllegalArgumentException if the name is not in the set
+     */
+    public Lease get(String name) {
+        return leases.stream()
+                .filter(lease -> lease.name().equals(name))
+                .findFirst()
+                .orElseThrow(() -> new IllegalArgumentException("'" + Claim.printable(name) + "' is not in " + this));
+    }
+
+    /** Whether all leases are held; see {@link Lease#isHeld()}. */
+    public boolean isHeld() {
+        return leases.stream().allMatch(Lease::isHeld);
+    }
+
+    /** As {@link Lease#ensureHeld()}, for all leases. */
+    public void ensureHeld() {
+        leases.forEach(Lease::ensureHeld);
+    }
+
+    /** As {@link Lease#onLoss}, for the first lease that is lost. */
+    public void onLoss(Consumer<? super Loss> callback) {
+        Objects.requireNonNull(callback, "callback");
+        AtomicBoolean reported = new AtomicBoolean();
+        for (Lease lease : leases) {
+            lease.onLoss(loss -> {
+                if (reported.compareAndSet(false, true)) {
+                    callback.accept(loss);
+                }
+            });
+        }
+    }
+
+    /** Closes all leases, in the reverse order of their acquisition. Idempotent. */
+    @Override
+    public void close() {
+        for (int i = leases.size() - 1; i >= 0; i--) {
+            leases.get(i).close();
+        }
+    }
+
+    List<Lease> inOrder() {
+        return leases;
+    }
+
+    @Override
+    public String toString() {
+        return "the leases of "
+                + leases.stream().map(lease -> Claim.printable(lease.name())).toList();
+    }
+}

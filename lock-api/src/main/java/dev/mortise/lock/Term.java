@@ -1,0 +1,15 @@
+package dev.mortise.lock;
+
+import java.util.concurrent.CompletableFuture;
+
+/** A leader's work during one term. Simulations script it; {@link TermThread} runs a user's body. */
+interface Term {
+    /** Asks the work to stop, and does not wait for it. */
+    void interrupt();
+
+    /** Completes normally when the work has stopped and its lease is released. */
+    CompletableFuture<Void> ended();
+
+    /** Whether the work runs on the calling thread, which therefore cannot wait for it. */
+    boolean isCaller();
+}

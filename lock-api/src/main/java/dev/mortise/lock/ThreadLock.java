@@ -1,0 +1,155 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+
+/**
+ * A distributed lock as a reentrant {@link Lock}, owned by the thread that locked it.
+ *
+ * <pre>{@code
+ * ThreadLock lock = locks.lock("invoice-42").asLock();
+ * lock.lock();
+ * try {
+ *     ledger.post(invoice, lock.lease().token());
+ * } finally {
+ *     lock.unlock();
+ * }
+ * }</pre>
+ *
+ * <p>All views of one name in one client share the hold count. Re-entry sends no request and keeps the token. A plain
+ * {@link DistributedLock#acquire()} of the name is not a re-entry.
+ *
+ * <p>Unlike a local lock, this one can be lost. Re-entry then throws {@link LeaseLostException} and does not count, and
+ * the last {@link #unlock()} throws it too. A store failure is a {@link LockStoreException}, never {@code false}.
+ */
+public final class ThreadLock implements Lock {
+    private final Engine engine;
+    private final ThreadHolds holds;
+    private final String name;
+    private final Terms terms;
+
+    ThreadLock(Engine engine, ThreadHolds holds, String name, Terms terms) {
+        this.engine = engine;
+        this.holds = holds;
+        this.name = name;
+        this.terms = terms;
+    }
+
+    /** Waits for the lock. An interrupt does not end the wait, and is preserved. */
+    @Override
+    public void lock() {
+        boolean unused = enterUninterruptibly(Nanos.FOREVER);
+    }
+
+    @Override
+    public void lockInterruptibly() throws InterruptedException {
+        boolean unused = enter(Nanos.FOREVER);
+    }
+
+    /** Tries once, without waiting for a release. An interrupt is preserved. */
+    @Override
+    public boolean tryLock() {
+        return enterUninterruptibly(0);
+    }
+
+    @Override
+    public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+        return enter(Math.max(0, Math.min(unit.toNanos(time), Nanos.FOREVER)));
+    }
+
+    private boolean enterUninterruptibly(long patience) {
+        boolean interrupted = false;
+        try {
+            while (true) {
+                try {
+                    return enter(patience);
+                } catch (InterruptedException e) {
+                    interrupted = true;
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    private boolean enter(long patience) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        ThreadHolds.Entry entry = holds.get(name);
+        if (entry != null) {
+            entry.lease().ensureHeld();
+            holds.set(entry.lease(), Math.addExact(entry.count(), 1));
+            return true;
+        }
+        Optional<Lease> lease = engine.acquire(name, terms, true, patience);
+        if (lease.isPresent()) {
+            engine.enterBody(lease.get());
+            holds.set(lease.get(), 1);
+        }
+        return lease.isPresent();
+    }
+
+    /**
+     * Leaves the lock once, and releases it when the count reaches zero. A release that the store does not acknowledge
+     * is retried in the background.
+     *
+     * @throws IllegalMonitorStateException if this thread has not locked it
+     * @throws LeaseLostException at the last unlock, if the lease was lost; the thread may then lock again
+     */
+    @Override
+    public void unlock() {
+        ThreadHolds.Entry entry = requireEntry();
+        Lease lease = entry.lease();
+        holds.set(lease, entry.count() - 1);
+        if (entry.count() == 1) {
+            try {
+                lease.close();
+            } finally {
+                engine.exitBody(lease);
+            }
+            Engine.requireNotLost(lease);
+        }
+    }
+
+    /**
+     * This thread's lease, for its token and its loss. Release it through {@link #unlock()} only.
+     *
+     * @throws IllegalMonitorStateException if this thread has not locked it
+     */
+    public Lease lease() {
+        return requireEntry().lease();
+    }
+
+    /** The number of unlocks that this thread still owes, also after a loss. */
+    public int holdCount() {
+        ThreadHolds.Entry entry = holds.get(name);
+        return entry == null ? 0 : entry.count();
+    }
+
+    private ThreadHolds.Entry requireEntry() {
+        ThreadHolds.Entry entry = holds.get(name);
+        if (entry == null) {
+            throw new IllegalMonitorStateException("this thread has not locked '" + Claim.printable(name)
+                    + "'; to pass a lock between threads, use a Lease");
+        }
+        return entry;
+    }
+
+    /** Not supported: a store cannot signal a condition. */
+    @Override
+    public Condition newCondition() {
+        throw new UnsupportedOperationException("a distributed lock has no conditions; poll the shared state instead");
+    }
+
+    @Override
+    public String toString() {
+        return "reentrant lock '" + Claim.printable(name) + "' in " + engine.store();
+    }
+}
