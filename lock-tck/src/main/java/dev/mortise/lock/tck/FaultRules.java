@@ -55,7 +55,7 @@ final class FaultRules {
     record Found(String origin, Finding finding, History history) {}
 
     static boolean has(Rule rule) {
-        return rule.number().startsWith("6.") || rule == Rule.R7_10;
+        return rule.number().startsWith("6.") || rule == Rule.R7_10 || rule == Rule.R9_6;
     }
 
     /** For {@link Checker}: whether a fault, by its name in histories, may make the store forget or know again. */
@@ -86,6 +86,9 @@ final class FaultRules {
         }
         if (rule == Rule.R7_10) {
             return "this test setup cannot inject " + Fault.REQUESTS_LATE;
+        }
+        if (rule == Rule.R9_6) {
+            return "no advance was confirmed";
         }
         return rule == Rule.R6_6
                 ? "no event can be caused here that is not declared"
@@ -215,7 +218,7 @@ final class FaultRules {
             findings.addFault(fault);
         }
         String prefix = settings.prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
-        History history = new Ordeal(store, guarantees, settings.delays(), fault, prefix).play();
+        History history = playWithMarks(fault, prefix);
         Set<StoreEvent> befell = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
         List<Event> events = history.events();
         for (Finding finding : history.seen()) {
@@ -265,6 +268,24 @@ final class FaultRules {
         if (fault != null) {
             tries.merge(Rule.R6_8, 1, Integer::sum);
             tries.merge(Rule.R6_5, 1, Integer::sum);
+        }
+    }
+
+    private History playWithMarks(@Nullable Fault fault, String prefix) throws Exception {
+        Ordeal ordeal = new Ordeal(store, guarantees, settings.delays(), fault, prefix);
+        if (!settings.asked().contains(Rule.R9_6) || !MarkWatch.applies(guarantees, fault)) {
+            return ordeal.play();
+        }
+        try (MarkWatch marks = new MarkWatch(store, guarantees, settings.delays(), prefix)) {
+            marks.start();
+            History history = ordeal.play();
+            String seen = marks.verify();
+            tries.merge(Rule.R9_6, marks.tries(), Integer::sum);
+            if (seen != null) {
+                String name = Ordeal.name(fault);
+                take(name, new Finding(Rule.R9_6, name + ": " + seen), new History());
+            }
+            return history;
         }
     }
 

@@ -23,6 +23,7 @@ final class Kit implements AutoCloseable {
             Rule.Scope.FAULTS,
             Rule.Scope.HOLD_UP,
             Rule.Scope.ADOPTIONS,
+            Rule.Scope.MARK_REPLIES,
             Rule.Scope.EXCLUSION_SURVIVES,
             Rule.Scope.TOKENS_SURVIVE,
             Rule.Scope.EVENTS);
@@ -95,15 +96,18 @@ final class Kit implements AutoCloseable {
         if (rule.scope == Rule.Scope.ROUTINE) {
             return judgeRoutine(rule);
         }
-        boolean adoption = rule.scope == Rule.Scope.OUTLIVES_CLIENT || rule.scope == Rule.Scope.ADOPTIONS;
-        if (adoption && !clients.guarantees().outlivesClient()) {
-            return RuleResult.skipped(rule, "outlivesClient is not declared");
+        String undeclared = FeatureRules.undeclared(rule, this::guarantees);
+        if (undeclared != null) {
+            return RuleResult.skipped(rule, undeclared);
         }
         if (!settings.alone() && (FaultRules.has(rule) || NEED_FAULTS.contains(rule.scope))) {
             return RuleResult.skipped(rule, "no fault is caused in a store that others use");
         }
         if (FaultRules.has(rule)) {
             return judgeByFaults(rule);
+        }
+        if (FeatureRules.has(rule)) {
+            return FeatureRules.judge(rule, store, settings, guarantees());
         }
         if (Unanswered.has(rule) && !isTriedByScenarios(rule)) {
             return judgeUnanswered(rule);

@@ -7,8 +7,6 @@ import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
@@ -190,21 +188,17 @@ final class LiveStore implements Store {
     }
 
     /** A client that tells what it has asked for. */
-    private final class Client implements LockBackend, ServerVersions {
+    private final class Client extends ForwardingBackend implements ServerVersions {
         private final LockBackend client;
 
         Client(LockBackend client) {
+            super(client);
             this.client = client;
         }
 
         @Override
         public Set<String> serverVersions() {
             return client instanceof ServerVersions known ? known.serverVersions() : Set.of();
-        }
-
-        @Override
-        public Guarantees guarantees() {
-            return client.guarantees();
         }
 
         private void begin(Claim claim) {
@@ -249,16 +243,6 @@ final class LiveStore implements Store {
             boolean live = client.release(claim);
             open.remove(claim);
             return live;
-        }
-
-        @Override
-        public Optional<Holder> holder(String name) {
-            return client.holder(name);
-        }
-
-        @Override
-        public void close() {
-            client.close();
         }
     }
 }

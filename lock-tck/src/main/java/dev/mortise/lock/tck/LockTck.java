@@ -468,4 +468,74 @@ public abstract class LockTck {
     final void rule_8_6_clientKeepsManyLeases() throws Exception {
         judge(Rule.R8_6);
     }
+
+    @Test
+    final void rule_9_1_markIsComparedAndSet() throws Exception {
+        judge(Rule.R9_1);
+    }
+
+    @Test
+    final void rule_9_2_marksAreSeparate() throws Exception {
+        judge(Rule.R9_2);
+    }
+
+    @Test
+    final void rule_9_3_oneSimultaneousAdvanceWins() throws Exception {
+        judge(Rule.R9_3);
+    }
+
+    @Test
+    final void rule_9_4_advanceIsRetriedAfterALostResponse() throws Exception {
+        judge(Rule.R9_4);
+    }
+
+    @Test
+    final void rule_9_5_interruptedAdvanceCanBeRetried() throws Exception {
+        judge(Rule.R9_5);
+    }
+
+    @Test
+    final void rule_9_6_marksSurviveEvents() throws Exception {
+        judge(Rule.R9_6);
+    }
+
+    @Test
+    final void rule_9_7_slotRunsOnce() throws Exception {
+        judge(Rule.R9_7);
+    }
+
+    @Test
+    final void rule_9_8_heldLocksAreListed() throws Exception {
+        judge(Rule.R9_8);
+    }
+
+    @Test
+    final void rule_9_9_nothingElseIsListed() throws Exception {
+        judge(Rule.R9_9);
+    }
+
+    @Test
+    final void rule_9_10_detachedClaimStaysAdoptable() throws Exception {
+        judge(Rule.R9_10);
+    }
+
+    @Test
+    final void rule_9_11_detachedClaimEndsAfterOneLease() throws Exception {
+        judge(Rule.R9_11);
+    }
+
+    @Test
+    final void rule_9_12_ticketsDoNotExhaustAClient() throws Exception {
+        judge(Rule.R9_12);
+    }
+
+    @Test
+    final void rule_9_13_waiterFollowsTheHeir() throws Exception {
+        judge(Rule.R9_13);
+    }
+
+    @Test
+    final void rule_9_14_revokeCreatesNoSecondHolder() throws Exception {
+        judge(Rule.R9_14);
+    }
 }

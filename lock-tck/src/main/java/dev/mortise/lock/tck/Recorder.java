@@ -4,7 +4,6 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.Event.Op;
@@ -47,12 +46,13 @@ final class Recorder {
     }
 
     /** A client whose calls are recorded. */
-    final class Client implements LockBackend {
+    final class Client extends ForwardingBackend {
         private final LockBackend to;
         final int number;
         private volatile long deadline = Long.MIN_VALUE;
 
         private Client(LockBackend to, int number) {
+            super(to);
             this.to = to;
             this.number = number;
         }
@@ -60,11 +60,6 @@ final class Recorder {
         /** The latest deadline that any answer to it has given, for a client with one claim. */
         long deadline() {
             return deadline;
-        }
-
-        @Override
-        public Guarantees guarantees() {
-            return to.guarantees();
         }
 
         @Override
@@ -150,11 +145,6 @@ final class Recorder {
         }
 
         /** Whoever it was, its claims are counted on by nobody from now on. */
-        @Override
-        public void close() {
-            to.close();
-        }
-
         @Override
         public String toString() {
             return to.toString();

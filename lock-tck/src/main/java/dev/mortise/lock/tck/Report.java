@@ -61,7 +61,9 @@ final class Report {
             '7',
             "Unknown outcomes and hand-over",
             '8',
-            "Routine operation"));
+            "Routine operation",
+            '9',
+            "Optional features"));
 
     private static final Gson GSON =
             new GsonBuilder().setPrettyPrinting().disableHtmlEscaping().create();
@@ -346,9 +348,13 @@ final class Report {
             }
             declared.put("fair", g.fair() ? "yes" : "no");
             declared.put("outlives its client", g.outlivesClient() ? "yes" : "no");
+            declared.put("keeps marks", g.marks() ? "yes" : "no");
+            declared.put("lists its locks", g.lists() ? "yes" : "no");
         } else {
             declared.put("fair", g.fair());
             declared.put("outlivesClient", g.outlivesClient());
+            declared.put("marks", g.marks());
+            declared.put("lists", g.lists());
         }
         return declared;
     }

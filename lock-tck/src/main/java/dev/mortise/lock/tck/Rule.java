@@ -348,6 +348,77 @@ enum Rule {
             Scope.ROUTINE,
             "Are renewals batched or pipelined? Does each claim need its own connection?"),
 
+    R9_1(
+            "advance MUST set the mark exactly if it is at most from, return the mark otherwise, and change nothing for the owner that last set it.",
+            "A job runs once per slot only if one caller moves the mark past the slot.",
+            Scope.MARKS,
+            "Is a missing record read as 0? Are values compared as numbers, exactly up to 2^53? Is the owner stored with the mark?"),
+    R9_2(
+            "Every name of up to 500 bytes MUST have a mark of its own, independent of the lock of that name.",
+            "Jobs would otherwise skip each other's slots.",
+            Scope.MARKS,
+            "Is the mark's key encoded like a lock's, and can no lock have that key? Does release delete it?"),
+    R9_3(
+            "Of simultaneous advances from the same mark, at most one MUST succeed.",
+            "A holder that lost its lock can still be advancing.",
+            Scope.MARKS,
+            "Are the comparison and the write one atomic step, also for the first write of a mark?"),
+    R9_4(
+            "An advance that is retried after a lost response MUST succeed for the owner that set the mark, and for no other.",
+            "The slot would otherwise be skipped, or run twice.",
+            Scope.MARK_REPLIES,
+            "Is the owner compared before the value? Is a failure turned into an answer?"),
+    R9_5(
+            "An interrupted advance MUST return or throw LockStoreException, keep the interrupt status, and allow a retry.",
+            "Schedulers interrupt their threads at shutdown.",
+            Scope.MARKS,
+            "Is InterruptedException swallowed? Is a connection with an unread response reused?"),
+    R9_6(
+            "A confirmed mark MUST survive every event of exclusionSurvives, except data loss.",
+            "A slot whose mark is lost runs again.",
+            Scope.MARK_EVENTS,
+            "Is the mark as durable as a grant when it is confirmed? Is it tied to a session or a lease?"),
+    R9_7(
+            "Among four clients, each of 100 slots MUST run exactly once without faults, and at most once with lost responses.",
+            "This is tryRunOnce as users see it.",
+            Scope.MARKS,
+            "See 9.1 to 9.4. Does a read see every confirmed advance?"),
+    R9_8(
+            "holders MUST return the held locks that start with the literal prefix, up to the limit, with their owners and tokens.",
+            "Operators decide from the list which lock to break.",
+            Scope.LISTS,
+            "Are wildcards in the prefix escaped, and is case respected? Are all pages and all servers read?"),
+    R9_9(
+            "holders MUST NOT return waiters, marks, or released or expired claims.",
+            "A free lock would look held.",
+            Scope.LISTS,
+            "Is the end of the lease in the condition? Is the limit applied after the filter?"),
+    R9_10(
+            "A detached claim MUST stay adoptable for its lease, whether its client closes or keeps working.",
+            "The ticket may be adopted in another process, at any time within the lease.",
+            Scope.DETACHING,
+            "Does detached or close end the session or lease that carries the claim?"),
+    R9_11(
+            "A detached claim MUST end within freedWithin of its last lease, without a quarantine.",
+            "An abandoned checkout must not block the item beyond its deadline.",
+            Scope.DETACHING,
+            "Do other claims keep its carrier alive? Does adopt with a shorter lease shorten the claim?"),
+    R9_12(
+            "A client with 200 detached claims MUST still acquire, renew and release.",
+            "A server hands out many more tickets than it has connections.",
+            Scope.DETACHING,
+            "Does detached give back the claim's session or connection?"),
+    R9_13(
+            "A waiter MUST get the lock promptly after the heir of a detached claim releases it.",
+            "The first holder is no longer there to wake it.",
+            Scope.DETACHING,
+            "Does the detaching client keep something that waiters block on? Does a waiter notice the heir?"),
+    R9_14(
+            "A revoked lock MUST become free, but not before its holder's deadline, and a later owner MUST be left alone.",
+            "The holder may be paused or cut off, and learns of the revocation only at its deadline.",
+            Scope.REVOKING,
+            "Is Holder.lease() the full lease, not the remainder? Does closing the revoking client end the claim?"),
+
     C1_1(
             "A lease MUST NOT be counted on by two clients at a time.",
             "Rule 1.1 as users see it: isHeld() of both.",
@@ -426,6 +497,12 @@ enum Rule {
         TOKENS_SURVIVE("tokensSurvive; shown for the events that the Store's Faults can cause"),
         EVENTS("always; shown for the events that the Store's Faults can cause"),
         ROUTINE("expected; a failure is reported, and fails the build only if the backend opts in"),
+        MARKS("marks"),
+        MARK_REPLIES("marks; shown where the Store has Faults"),
+        MARK_EVENTS("marks; shown for the events that the Store's Faults can cause"),
+        LISTS("lists"),
+        DETACHING("outlivesClient"),
+        REVOKING("outlivesClient, where holder() reports the lease"),
         CLIENT("the client's, for every store");
 
         final String text;

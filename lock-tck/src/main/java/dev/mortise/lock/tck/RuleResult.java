@@ -23,7 +23,7 @@ record RuleResult(
         PASSED,
         FAILED,
         SKIPPED,
-        /** A tolerated failure of routine operation. */
+        /** A tolerated failure of routine operation, or of a method that the backend does not implement. */
         KNOWN
     }
 

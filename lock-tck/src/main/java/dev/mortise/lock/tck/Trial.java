@@ -5,20 +5,20 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Guarantees;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Deque;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /**
- * The clients, names and time limits for one test of routine operation. A broken rule is an {@link AssertionError}.
+ * The clients, names and time limits for one test of chapter 8 or 9. A broken rule is an {@link AssertionError}.
  */
 final class Trial implements AutoCloseable {
     /** The test setup lacks something that the rule needs. */
@@ -30,7 +30,7 @@ final class Trial implements AutoCloseable {
         }
     }
 
-    private final Deque<AutoCloseable> resources = new ArrayDeque<>();
+    private final Deque<AutoCloseable> resources = new ConcurrentLinkedDeque<>();
     private final Store store;
     private final Settings settings;
     private final Guarantees guarantees;

@@ -23,27 +23,18 @@ import org.junit.jupiter.api.io.TempDir;
 class SpecTest {
     private static final Path SPEC = Path.of("..", "docs", "spec.md");
 
-    private static final Map<Character, String> CHAPTERS = new TreeMap<>(Map.of(
-            '0',
-            "Declaration and connection",
-            '1',
-            "Exclusion",
-            '2',
-            "Ownership",
-            '3',
-            "Leases",
-            '4',
-            "Waiting",
-            '5',
-            "Tokens",
-            '6',
-            "What befalls the store",
-            '7',
-            "Unknown outcomes and hand-over",
-            '8',
-            "Routine operation",
-            'C',
-            "The client"));
+    private static final Map<Character, String> CHAPTERS = Map.ofEntries(
+            Map.entry('0', "Declaration and connection"),
+            Map.entry('1', "Exclusion"),
+            Map.entry('2', "Ownership"),
+            Map.entry('3', "Leases"),
+            Map.entry('4', "Waiting"),
+            Map.entry('5', "Tokens"),
+            Map.entry('6', "What befalls the store"),
+            Map.entry('7', "Unknown outcomes and hand-over"),
+            Map.entry('8', "Routine operation"),
+            Map.entry('9', "Optional features"),
+            Map.entry('C', "The client"));
 
     /** spec.md and the rules that are tested say the same, word for word. */
     @Test

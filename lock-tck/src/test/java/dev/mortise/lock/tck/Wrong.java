@@ -119,7 +119,31 @@ enum Wrong {
     CONFLICT_IS_HELD(Rule.R8_3, "refuses all acquires that overlap in time"),
     TRUSTS_NOTIFICATIONS(Rule.R8_4, "sleeps until it is notified of a release"),
     TRUSTS_IDLE_CONNECTIONS(Rule.R8_5, "uses an idle connection without validating it"),
-    RENEWS_ONE_BY_ONE(Rule.R8_6, "needs a round trip for each renewed lease");
+    RENEWS_ONE_BY_ONE(Rule.R8_6, "needs a round trip for each renewed lease"),
+
+    MARKS_COMPARED_AS_TEXT(Rule.R9_1, "compares marks as text"),
+    READ_WRITES(Rule.R9_1, "creates a missing mark when it is read"),
+    MARKS_AS_FLOATS(Rule.R9_1, "rounds marks to 14 digits"),
+    MARK_NAMES_FOLDED(Rule.R9_2, "compares the names of marks without case"),
+    RELEASE_DELETES_MARK(Rule.R9_2, "keeps the mark in the record that release deletes"),
+    MARK_READ_THEN_WRITTEN(Rule.R9_3, "reads the mark, and then writes it unconditionally"),
+    RESENDS_AS_ANOTHER_OWNER(Rule.R9_4, "resends an advance with a new owner"),
+    LOST_ADVANCE_SUCCEEDS(Rule.R9_4, "reports success when the response to an advance is lost"),
+    SWALLOWS_INTERRUPT(Rule.R9_5, "clears the interrupt status in advance"),
+    MARKS_IN_MEMORY(Rule.R9_6, "keeps marks in the server's memory, and declares its restart", Fault.SERVER_KILLED),
+    MARKS_PER_CLIENT(Rule.R9_7, "keeps separate marks for each client"),
+    PREFIX_IS_A_PATTERN(Rule.R9_8, "treats an underscore in the prefix as a wildcard"),
+    FIRST_PAGE_ONLY(Rule.R9_8, "lists only the first 256 locks"),
+    LIMIT_IGNORED(Rule.R9_8, "lists more locks than the limit"),
+    LISTS_ENDED_CLAIMS(Rule.R9_9, "lists claims that expired without a release"),
+    LISTS_MARKS(Rule.R9_9, "lists marks as locks"),
+    DETACHED_DIES_AT_CLOSE(Rule.R9_10, "ends detached claims when their client closes"),
+    DETACHED_KEPT_ALIVE(Rule.R9_11, "renews detached claims with the other claims of their client"),
+    ADOPT_NEVER_SHORTENS(Rule.R9_11, "keeps the longer lease when a claim is adopted"),
+    DETACHED_KEEPS_SESSION(Rule.R9_12, "keeps one of 50 sessions for each detached claim"),
+    DETACHED_BLOCKS_WAITERS(Rule.R9_13, "refuses waiters until the detached claim's lease is over"),
+    LEASE_IS_THE_REST(Rule.R9_14, "reports the remainder as the lease of a holder"),
+    CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
     /** Judged in real time: by a test with threads, or over the whole run. */
     private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE);
@@ -139,8 +163,11 @@ enum Wrong {
 
     /** Whether scenarios find it, in virtual time; else a test with threads, or the whole run. */
     boolean isFoundByScenarios() {
-        boolean directed =
-                Directed.has(rule) || FaultRules.has(rule) || Unanswered.has(rule) || rule.scope == Rule.Scope.ROUTINE;
+        boolean directed = Directed.has(rule)
+                || FaultRules.has(rule)
+                || Unanswered.has(rule)
+                || FeatureRules.has(rule)
+                || rule.scope == Rule.Scope.ROUTINE;
         return !REAL.contains(this) && (!directed || this == RELEASES_ALL_NAMES);
     }
 }

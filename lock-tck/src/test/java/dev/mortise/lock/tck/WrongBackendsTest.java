@@ -106,6 +106,9 @@ class WrongBackendsTest {
         if (wrong.rule.scope == Rule.Scope.ROUTINE) {
             return RoutineRulesTest.judge(wrong, wrong.rule);
         }
+        if (wrong.rule.number().startsWith("9.")) {
+            return FeatureRulesTest.judge(new FeatureStore(wrong), wrong.rule);
+        }
         try (Kit kit = new Kit(
                 new SketchStore(Clock.MACHINE, wrong, Duration.ofMillis(3)),
                 Settings.dedicated(Clock.MACHINE, DELAYS, 1, 40, EnumSet.of(wrong.rule)))) {
@@ -119,7 +122,9 @@ class WrongBackendsTest {
             return "a fault: "
                     + wrong.faults.stream().map(Ordeal::name).sorted().collect(Collectors.joining(", "));
         }
-        return Directed.has(wrong.rule) || Unanswered.has(wrong.rule) ? "a test of its own" : "a run in real time";
+        return Directed.has(wrong.rule) || Unanswered.has(wrong.rule) || FeatureRules.has(wrong.rule)
+                ? "a test of its own"
+                : "a run in real time";
     }
 
     @AfterAll

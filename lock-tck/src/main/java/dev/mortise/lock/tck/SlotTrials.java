@@ -1,0 +1,80 @@
+package dev.mortise.lock.tck;
+
+import static dev.mortise.lock.tck.Calls.require;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+
+/** Rule 9.7: a scheduled job on four clients. */
+final class SlotTrials {
+    private static final int SLOTS = 100;
+
+    private SlotTrials() {}
+
+    static int oncePerSlot(Calls calls) throws Exception {
+        List<Lossy> backends =
+                Stream.generate(() -> new Lossy(calls.connect())).limit(4).toList();
+        List<LockClient> clients = backends.stream()
+                .map(backend -> calls.client(backend, calls.longLease()))
+                .toList();
+        String name = calls.trial().newName();
+        Instant first = Instant.now().minus(Duration.ofHours(1));
+        for (int slot = 0; slot < SLOTS; slot++) {
+            int runs = fire(clients, name, first.plusSeconds(slot), false);
+            require(runs == 1, "slot " + (slot + 1) + " ran " + runs + " times without faults");
+        }
+        backends.forEach(backend -> backend.losing = true);
+        int ran = 0;
+        for (int slot = 0; slot < SLOTS; slot++) {
+            int runs = fire(clients, name, first.plusSeconds(SLOTS + slot), true);
+            require(runs <= 1, "slot " + (slot + 1) + " ran " + runs + " times with lost responses");
+            ran += runs;
+        }
+        require(ran > SLOTS / 2, "only " + ran + " of " + SLOTS + " slots ran with lost responses");
+        return 2 * SLOTS;
+    }
+
+    /** All clients try the slot at once, and one tries again when the lock is free. Returns how often it ran. */
+    private static int fire(List<LockClient> clients, String name, Instant slot, boolean mayFail) throws Exception {
+        AtomicInteger runs = new AtomicInteger();
+        Calls.Indexed attempt = i -> {
+            try {
+                boolean unused = clients.get(i).lock(name).tryRunOnce(slot, lease -> runs.incrementAndGet());
+            } catch (LockStoreException e) {
+                if (!mayFail) {
+                    throw e;
+                }
+            }
+        };
+        Calls.inParallel(clients.size(), attempt);
+        attempt.run(Math.floorMod(slot.getEpochSecond(), clients.size()));
+        return runs.get();
+    }
+
+    /** Discards every third response to a write of a mark. Rule 9.4 loses responses on the real connection. */
+    private static final class Lossy extends ForwardingBackend {
+        private final AtomicInteger writes = new AtomicInteger();
+        volatile boolean losing;
+
+        Lossy(LockBackend backend) {
+            super(backend);
+        }
+
+        @Override
+        public OptionalLong advance(Claim by, long from, long to) {
+            OptionalLong answer = super.advance(by, from, to);
+            if (losing && from >= 0 && writes.incrementAndGet() % 3 == 0) {
+                throw LockStoreException.transientFailure("the kit", "discarded a response", "retry", true, null);
+            }
+            return answer;
+        }
+    }
+}

@@ -1,0 +1,42 @@
+package dev.mortise.lock.tck;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.time.Duration;
+import java.util.Set;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Chapter 9 on a model. {@link WrongBackendsTest} shows that each rule finds its mistake. */
+class FeatureRulesTest {
+    static RuleResult judge(Store store, Rule rule) throws Exception {
+        Delays delays = new Delays(Duration.ofMillis(150), Duration.ofSeconds(2));
+        try (Kit kit = new Kit(store, Settings.dedicated(Clock.MACHINE, delays, 1, 0, Set.of(rule)))) {
+            return kit.judge(rule);
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = "R9_.*", mode = EnumSource.Mode.MATCH_ALL)
+    void correctBackendPasses(Rule rule) throws Exception {
+        RuleResult result = judge(new FeatureStore(null), rule);
+        assertThat(result.status()).as(result.message()).isEqualTo(RuleResult.Status.PASSED);
+    }
+
+    /** A wrapper that forwards the guarantees but not the optional methods does not fail its build. */
+    @ParameterizedTest
+    @EnumSource(names = {"R9_1", "R9_8"})
+    void missingMethodIsAKnownFailure(Rule rule) throws Exception {
+        RuleResult result = judge(new RoutineStore(null), rule);
+        assertThat(result.status()).isEqualTo(RuleResult.Status.KNOWN);
+        assertThat(result.message()).contains("implement or forward LockBackend.");
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = "R9_[1-9]", mode = EnumSource.Mode.MATCH_ALL)
+    void undeclaredFeatureIsSkipped(Rule rule) throws Exception {
+        RuleResult result = judge(new SketchStore(Clock.MACHINE, null, Duration.ZERO), rule);
+        assertThat(result.status()).isEqualTo(RuleResult.Status.SKIPPED);
+        assertThat(result.message()).endsWith("is not declared");
+    }
+}
