@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -91,6 +92,21 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     @Override
     public boolean release(Claim claim) {
         return release.release(claim);
+    }
+
+    /** The heir has the row alone. A waiter that gets the key meanwhile polls the row. */
+    @Override
+    public Optional<Grant> adopt(Grant held, Claim heir) {
+        Deadline end = sessions.callEnd();
+        Optional<Grant> adopted = rows.adopt(held, heir);
+        // Either way, the row is no longer the former claim's.
+        release.leaveRow(held, end);
+        return adopted;
+    }
+
+    @Override
+    public void detached(Grant grant) {
+        release.leaveRow(grant, sessions.callEnd());
     }
 
     @Override

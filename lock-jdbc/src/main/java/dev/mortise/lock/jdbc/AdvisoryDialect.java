@@ -100,27 +100,7 @@ interface AdvisoryDialect extends Dialect {
 
     /** What the strategy promises, beside these events that exclusion survives. */
     static Guarantees guarantees(StoreEvent... exclusionSurvives) {
-        return Guarantees.builder(dev.mortise.lock.spi.Consistency.DATABASE)
-                // Never a clock step: what is left of a claim whose session has gone ends by the wall clock.
-                .exclusionSurvives(exclusionSurvives)
-                .tokensSurvive(
-                        StoreEvent.RELEASE_AND_EXPIRY,
-                        StoreEvent.CLIENT_CRASH,
-                        StoreEvent.CONNECTION_LOSS,
-                        StoreEvent.STORE_RESTART,
-                        StoreEvent.RESTART_WITHOUT_DATA,
-                        StoreEvent.STORE_CLOCK_STEP)
-                // The servers count idle milliseconds in 31 bits.
-                .leases(Duration.ofMillis(100), Duration.ofDays(24), Duration.ofMillis(1))
-                // By the row, whose end nobody needs the key for. A key that is idle goes a few milliseconds later.
-                .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0
-                        ? Duration.ofMillis(150)
-                        : lease.plusMillis(50))
-                // In the server's queue yes, but not all need to be in it.
-                .fair(false)
-                .outlivesClient(false)
-                .marks(true)
-                .lists(true)
-                .build();
+        // The servers count idle milliseconds in 31 bits.
+        return Dialect.guarantees(Duration.ofDays(24), exclusionSurvives);
     }
 }

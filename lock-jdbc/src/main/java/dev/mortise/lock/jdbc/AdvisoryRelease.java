@@ -3,11 +3,12 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
-/** Clears an advisory claim's row and gives up its advisory lock. Thread-safe. */
+/** Gives up a claim's advisory lock: with its row in a release, and without it in a hand-over. Thread-safe. */
 final class AdvisoryRelease {
     /** How long a release waits for another call of its claim before it breaks that one's connection. */
     private static final long GRACE = TimeUnit.MILLISECONDS.toNanos(100);
@@ -29,17 +30,9 @@ final class AdvisoryRelease {
         Deadline end = sessions.callEnd();
         ClaimState state = claims.get(claim);
         if (state != null) {
-            while (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
-                if (end.isOver()) {
-                    throw Failures.timeout(
-                            dialect,
-                            "release " + name,
-                            "another call for this claim takes too long",
-                            "ask again",
-                            false);
-                }
-                // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
-                state.breakOff();
+            if (!takeTurn(state, end)) {
+                throw Failures.timeout(
+                        dialect, "release " + name, "another call for this claim takes too long", "ask again", false);
             }
             try {
                 if (state.isGranted()) {
@@ -50,6 +43,56 @@ final class AdvisoryRelease {
             }
         }
         return clear(claim, end);
+    }
+
+    /**
+     * Frees the grant's advisory lock and session, and leaves its row. Cannot fail: a session that does not confirm the
+     * unlock is closed.
+     */
+    void leaveRow(Grant grant, Deadline end) {
+        ClaimState state = claims.get(grant.claim());
+        if (state == null || !takeTurn(state, end)) {
+            // Without the turn the session has been aborted, and the state is dropped when it expires.
+            return;
+        }
+        try {
+            if (state.isGranted() && state.token() == grant.token()) {
+                unlock(grant.claim(), state, end);
+            }
+        } finally {
+            state.turn().unlock();
+        }
+    }
+
+    private void unlock(Claim claim, ClaimState state, Deadline end) {
+        AdvisorySession session = state.session();
+        try {
+            if (session != null) {
+                state.uses(session);
+                sessions.limit(session, end);
+                if (dialect.unlock(session.db(), dialect.key(StoredLayout.encode(claim.name())))) {
+                    state.setSession(null);
+                    sessions.giveBack(state, session);
+                }
+            }
+        } catch (SQLException e) {
+            System.getLogger(AdvisoryRelease.class.getName())
+                    .log(System.Logger.Level.DEBUG, "unlock failed; closing the session", e);
+        } finally {
+            state.uses(null);
+            claims.leave(claim, state);
+        }
+    }
+
+    private static boolean takeTurn(ClaimState state, Deadline end) {
+        while (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
+            // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
+            state.breakOff();
+            if (end.isOver()) {
+                return false;
+            }
+        }
+        return true;
     }
 
     private boolean release(Claim claim, String name, ClaimState state, Deadline end) {

@@ -246,6 +246,11 @@ interface Dialect {
 
     /** What the strategy promises on every database, beside these events that exclusion survives. */
     static Guarantees guarantees(StoreEvent... exclusionSurvives) {
+        return guarantees(Duration.ofDays(365), exclusionSurvives);
+    }
+
+    /** The row decides in both strategies, so they differ only in the longest lease. */
+    static Guarantees guarantees(Duration longestLease, StoreEvent... exclusionSurvives) {
         return Guarantees.builder(Consistency.DATABASE)
                 // Never a clock step (a lease ends by the wall clock), nor the loss of the table.
                 .exclusionSurvives(exclusionSurvives)
@@ -258,7 +263,7 @@ interface Dialect {
                         StoreEvent.STORE_RESTART,
                         StoreEvent.RESTART_WITHOUT_DATA,
                         StoreEvent.STORE_CLOCK_STEP)
-                .leases(Duration.ofMillis(100), Duration.ofDays(365), Duration.ofMillis(1))
+                .leases(Duration.ofMillis(100), longestLease, Duration.ofMillis(1))
                 // The row ends at the very millisecond. What is added is the way from the arrival of a request to the
                 // reading of the clock inside its statement: microseconds, and a pause of the machine.
                 .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0

@@ -10,6 +10,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
@@ -123,6 +124,26 @@ abstract class AdvisoryFaults {
         assertThat(scene.holds.renew(other, next)).isTrue();
         assertThat(scene.holds.release(other, next)).isTrue();
         assertThat(scene.holds.take(holder, claim)).isPresent();
+    }
+
+    /** A ticket needs no session, and a mark is as durable as a token. */
+    @ParameterizedTest
+    @EnumSource(
+            value = Fault.class,
+            names = {"RESTARTED", "SERVER_KILLED"})
+    void aTicketAndAMarkSurvive(Fault fault) {
+        LockBackend holder = scene.client("holder");
+        Grant ticket = TestStore.granted(holder, Holds.claim("n", LONG));
+        holder.detached(ticket);
+        assertThat(holder.advance(Holds.claim("n", LONG), 0, 7)).isEmpty();
+
+        fault.strike(scene);
+
+        LockBackend other = scene.client("other");
+        assertThat(other.advance(Holds.claim("n", LONG), 6, 7)).hasValue(7);
+        assertThat(TestStore.acquire(other, Holds.claim("n", LONG))).isEmpty();
+        assertThat(other.adopt(ticket, Holds.claim("n", LONG)).orElseThrow().token())
+                .isGreaterThan(ticket.token());
     }
 
     /** What has no answer is asked again: a connection that was lost is made anew. */

@@ -136,7 +136,7 @@ class ConcurrencyTest {
                     }
                     History.Hold hold = history.begins(grant);
                     for (int i = random.nextInt(4); i > 0 && grant != null; i--) {
-                        if (client.guarantees().outlivesClient() && random.nextInt(5) == 0) {
+                        if (random.nextInt(5) == 0) {
                             Claim heir = claim(grant.name(), Duration.ofMillis(100 + random.nextInt(60)));
                             long before = System.nanoTime();
                             Grant next = client.adopt(grant, heir).orElse(null);

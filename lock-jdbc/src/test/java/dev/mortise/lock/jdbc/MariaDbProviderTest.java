@@ -322,7 +322,7 @@ class MariaDbProviderTest {
                 assertThat(client.guarantees().exclusionSurvives())
                         .doesNotContain(StoreEvent.STORE_RESTART)
                         .contains(StoreEvent.CLIENT_CRASH);
-                granted(client, claim("n" + client.guarantees().outlivesClient()));
+                granted(client, claim("n" + client.guarantees().longestLease()));
             }
             assertThat(before.guarantees()).isSameAs(MariaDbDialect.GUARANTEES);
         } finally {

@@ -89,7 +89,7 @@ class PostgresProviderTest {
         assertThat(new PostgresProvider().schemes()).containsEntry("jdbc:postgresql", PostgresAdvisory.GUARANTEES);
         LockBackend usual = store.opened(open(store.server.url(), Map.of("user", "test", "schema", store.schema)));
         assertThat(usual.guarantees()).isSameAs(PostgresAdvisory.GUARANTEES);
-        assertThat(usual.guarantees().outlivesClient()).isFalse();
+        assertThat(usual.guarantees().outlivesClient()).isTrue();
         assertThat(usual.guarantees().exclusionSurvives()).isEqualTo(PostgresDialect.GUARANTEES.exclusionSurvives());
         assertThat(usual.guarantees().tokensSurvive()).isEqualTo(PostgresDialect.GUARANTEES.tokensSurvive());
         assertThatThrownBy(() -> open("jdbc:postgresql://no.such.host/db", Map.of("strategy", "queue")))
