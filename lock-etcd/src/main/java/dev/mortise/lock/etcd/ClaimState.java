@@ -37,11 +37,15 @@ final class ClaimState {
     private final SharedLease lease;
     private final String tombstone;
 
-    ClaimState(Claim claim, StoredLayout keys, SharedLease lease, String tombstone, long now) {
+    /** Whether this claim replaces a holder, which may keep working for a lease after that. */
+    private final boolean heir;
+
+    ClaimState(Claim claim, StoredLayout keys, SharedLease lease, String tombstone, boolean heir, long now) {
         this.claim = claim;
         this.keys = keys;
         this.lease = lease;
         this.tombstone = tombstone;
+        this.heir = heir;
         seen = now;
         end = now;
     }
@@ -145,9 +149,19 @@ final class ClaimState {
     /** A failed acquire may be repeated, so what it left stays until {@code keepUntil}. */
     synchronized void endAcquire(long keepUntil) {
         acquiring = false;
-        if (!granted) {
+        if (heir) {
+            end = Nanos.later(end, keepUntil);
+        } else if (!granted) {
             end = keepUntil;
         }
+    }
+
+    /**
+     * Whether it is unknown if, and when, this claim replaced a holder. No time is then safe to delete its keys: the key
+     * expires with its own lease, and the marker goes through the quarantine.
+     */
+    synchronized boolean isUnconfirmedHeir() {
+        return heir && token == 0;
     }
 
     /** Returns whether the claim must be removed. */
@@ -158,7 +172,7 @@ final class ClaimState {
 
     /** Ends the claim unless a holder may still rely on it. Returns whether it must be removed. */
     synchronized boolean endUnlessHeld(long now) {
-        over |= !granted;
+        over |= !granted && !heir;
         return expireIfDue(now);
     }
 
@@ -169,6 +183,15 @@ final class ClaimState {
     synchronized void beginRelease() {
         over = true;
         releases++;
+    }
+
+    /** As {@link #beginRelease}, unless the claim has ended. */
+    synchronized boolean beginDetach(long now) {
+        if (expireIfDue(now) || revoked) {
+            return false;
+        }
+        beginRelease();
+        return true;
     }
 
     synchronized void endRelease() {

@@ -47,9 +47,17 @@ final class Claims {
 
     /** Registers a claim on a lease. The caller must call {@link ClaimState#endAcquire}. */
     ClaimState add(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
-        SharedLease lease = pool.take(Settings.seconds(claim), limit);
+        return add(claim, pool.take(Settings.seconds(claim), limit), false);
+    }
+
+    /** As {@link #add}, for a claim that is to replace a holder. */
+    ClaimState addHeir(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
+        return add(claim, pool.takeUnshared(Settings.seconds(claim), limit), true);
+    }
+
+    private ClaimState add(Claim claim, SharedLease lease, boolean heir) throws StoreFailure {
         String tombstone = StoredLayout.tombstone(settings.prefix(), lease.id(), serials.incrementAndGet());
-        ClaimState state = new ClaimState(claim, settings.keys(claim.name()), lease, tombstone, settings.now());
+        ClaimState state = new ClaimState(claim, settings.keys(claim.name()), lease, tombstone, heir, settings.now());
         if (states.putIfAbsent(state.key(), state) != null) {
             lease.freeKey();
             throw new StoreFailure(
@@ -92,6 +100,10 @@ final class Claims {
      */
     void remove(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
         state.markOver();
+        if (state.isUnconfirmedHeir()) {
+            forget(state);
+            return;
+        }
         settle(state, limit);
         long bound = state.revisionBound();
         wire.txn(TxnRequest.newBuilder()
@@ -146,7 +158,7 @@ final class Claims {
     List<ClaimState> close() {
         closed = true;
         return states.values().stream()
-                .filter(state -> state.endUnlessHeld(settings.now()))
+                .filter(state -> state.endUnlessHeld(settings.now()) && !state.isUnconfirmedHeir())
                 .toList();
     }
 }

@@ -12,15 +12,12 @@ import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.Collections;
-import java.util.Comparator;
 import java.util.EnumSet;
-import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
 
@@ -31,8 +28,6 @@ import java.util.function.Consumer;
  * <p>etcd can revoke a lease early. The marker then keeps the claim's position until its {@link Quarantine} ends.
  */
 final class EtcdBackend implements LockBackend, ServerVersions {
-    private static final Logger LOG = System.getLogger(EtcdBackend.class.getName());
-
     static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1));
 
     /** Opening has at least so long: a JVM that is new loads all of gRPC in it. */
@@ -41,10 +36,12 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     private final Wire wire;
     private final Settings settings;
     private final Claims claims;
-    private final Quarantine quarantine;
     private final Keeper keeper;
     private final Acquisition acquisition;
     private final Release release;
+    private final Handover handover;
+    private final Holders holders;
+    private final Marks marks;
 
     private volatile Guarantees guarantees = GUARANTEES;
     private volatile Set<String> versions = Set.of();
@@ -54,10 +51,13 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         wire = new Wire(transport, settings.resendAfter());
         LeasePool pool = new LeasePool(wire, settings::now);
         claims = new Claims(settings, wire, pool);
-        quarantine = new Quarantine(wire, claims);
+        Quarantine quarantine = new Quarantine(wire, claims);
         keeper = new Keeper(settings, wire, claims, quarantine);
         acquisition = new Acquisition(settings, wire, pool, claims, quarantine);
         release = new Release(settings, wire, claims);
+        handover = new Handover(settings, wire, pool, claims, quarantine);
+        holders = new Holders(settings, wire, quarantine);
+        marks = new Marks(settings, wire);
     }
 
     /** Looks whether the store can be used at all, and which leases it gives; closes this if not. */
@@ -100,7 +100,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
                 .fair(true)
                 // EtcdFence compares the holder's key.
                 .claimPerLease(true)
-                .outlivesClient(false)
+                .outlivesClient(true)
+                .marks(true)
+                .lists(true)
                 .build();
     }
 
@@ -140,38 +142,28 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     @Override
-    public Optional<Holder> holder(String name) {
-        StoredLayout keys = settings.keys(Claim.requireName(name));
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            List<Entry> head = QueueView.of(wire.read(Ops.oldest(keys, QueueView.LIMIT), limit), 0)
-                    .ahead();
-            if (head.isEmpty()) {
-                return Optional.empty();
-            }
-            Entry oldest = Collections.min(
-                    head, Comparator.comparingLong(Entry::created).thenComparing(Entry::key));
-            long left = oldest.isPermanentMarker() ? StoredLayout.seconds(oldest.value()) : left(oldest.lease(), limit);
-            try {
-                quarantine.check(keys, head, limit);
-            } catch (StoreFailure e) {
-                LOG.log(Level.DEBUG, "quarantine not started; the user may have read access only", e);
-            }
-            return Optional.of(
-                    Holder.of(keys.owner(oldest.key()), oldest.created(), Duration.ofSeconds(Math.max(0, left))));
-        } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), "look at " + keys);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+    public Optional<Grant> adopt(Grant held, Claim heir) {
+        return handover.adopt(held, heir);
     }
 
-    /** In seconds; 0 if it has ended since. */
-    private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
-        try {
-            return wire.timeToLive(lease).await(limit).seconds();
-        } catch (Failures.LeaseGone e) {
-            return 0;
-        }
+    @Override
+    public void detached(Grant grant) {
+        handover.detach(grant);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return marks.advance(by, from, to);
+    }
+
+    @Override
+    public Optional<Holder> holder(String name) {
+        return holders.of(name);
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return holders.list(prefix, limit);
     }
 
     @Override

@@ -5,6 +5,7 @@ import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.KV;
 import io.etcd.jetcd.KeyValue;
 import io.etcd.jetcd.api.Compare;
+import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.PutRequest;
 import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.RequestOp;
@@ -39,6 +40,7 @@ final class JetcdOps {
         CmpTarget<?> target = switch (compare.getTarget()) {
             case CREATE -> CmpTarget.createRevision(compare.getCreateRevision());
             case MOD -> CmpTarget.modRevision(compare.getModRevision());
+            case VALUE -> CmpTarget.value(ByteSequence.from(compare.getValue()));
             default -> throw new IllegalArgumentException("unsupported comparison: " + compare.getTarget());
         };
         return new Cmp(
@@ -51,10 +53,17 @@ final class JetcdOps {
         return switch (op.getRequestCase()) {
             case REQUEST_RANGE -> get(op.getRequestRange());
             case REQUEST_PUT -> put(op.getRequestPut());
-            case REQUEST_DELETE_RANGE ->
-                Op.delete(ByteSequence.from(op.getRequestDeleteRange().getKey()), DeleteOption.DEFAULT);
+            case REQUEST_DELETE_RANGE -> delete(op.getRequestDeleteRange());
             default -> throw new IllegalArgumentException("unsupported operation: " + op.getRequestCase());
         };
+    }
+
+    private static Op delete(DeleteRangeRequest range) {
+        DeleteOption.Builder option = DeleteOption.builder();
+        if (!range.getRangeEnd().isEmpty()) {
+            option.withRange(ByteSequence.from(range.getRangeEnd()));
+        }
+        return Op.delete(ByteSequence.from(range.getKey()), option.build());
     }
 
     private static Op put(PutRequest put) {

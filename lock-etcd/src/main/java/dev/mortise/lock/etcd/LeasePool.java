@@ -53,6 +53,12 @@ final class LeasePool {
         }
     }
 
+    /** A lease outside the pool, for one claim. */
+    SharedLease takeUnshared(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
+        long sent = ticker.getAsLong();
+        return new SharedLease(wire.grant(seconds).await(limit), sent);
+    }
+
     /** Sends a keep-alive if a quarter of the lease has passed. Returns false if the lease has ended. */
     boolean refresh(SharedLease lease, Deadline limit) throws StoreFailure, InterruptedException {
         long now = ticker.getAsLong();
@@ -71,8 +77,7 @@ final class LeasePool {
             granted.freeKey();
             return; // Another thread's grant has just finished.
         }
-        long sent = ticker.getAsLong();
-        granted = new SharedLease(wire.grant(seconds).await(limit), sent);
+        granted = takeUnshared(seconds, limit);
         synchronized (this) {
             leases.values().forEach(some -> some.removeIf(this::hasEnded));
             leases.values().removeIf(List::isEmpty);

@@ -6,6 +6,9 @@ import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.PutRequest;
 import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.RequestOp;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.TreeSet;
 
 /** Builds the parts of a transaction. */
 final class Ops {
@@ -56,6 +59,34 @@ final class Ops {
         return RequestOp.newBuilder()
                 .setRequestDeleteRange(DeleteRangeRequest.newBuilder().setKey(bytes(key)))
                 .build();
+    }
+
+    /** Deletes a range, except for these ASCII keys in it. */
+    static List<RequestOp> deleteExcept(String start, String end, String... spared) {
+        List<RequestOp> deletes = new ArrayList<>();
+        String from = start;
+        for (String key : new TreeSet<>(List.of(spared))) {
+            deletes.add(delete(from, key));
+            from = key + "\0";
+        }
+        deletes.add(delete(from, end));
+        return deletes;
+    }
+
+    private static RequestOp delete(String start, String end) {
+        return RequestOp.newBuilder()
+                .setRequestDeleteRange(
+                        DeleteRangeRequest.newBuilder().setKey(bytes(start)).setRangeEnd(bytes(end)))
+                .build();
+    }
+
+    /** False for an absent key. */
+    static Compare.Builder hasValue(String key, String value) {
+        return Compare.newBuilder()
+                .setKey(bytes(key))
+                .setTarget(Compare.CompareTarget.VALUE)
+                .setResult(Compare.CompareResult.EQUAL)
+                .setValue(bytes(value));
     }
 
     static Compare.Builder absent(String key) {

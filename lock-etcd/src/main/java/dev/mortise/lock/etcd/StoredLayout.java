@@ -2,6 +2,9 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.internal.StoreFailure;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
@@ -17,7 +20,7 @@ final class StoredLayout {
     static final String PREFIX = "mortise";
 
     /** The version of the value format. */
-    private static final String FORMAT = "1:";
+    static final String FORMAT = "1:";
 
     private static final String MARKER = "0 marker/";
 
@@ -56,7 +59,7 @@ final class StoredLayout {
      * The name in printable ASCII, without collisions: space, percent sign, slash, and every byte of UTF-8 beyond printable
      * ASCII become {@code %XX}.
      */
-    private static String encode(String name) {
+    static String encode(String name) {
         return NameEncoding.encode(name, "/");
     }
 
@@ -97,6 +100,23 @@ final class StoredLayout {
         return prefix + "///" + Long.toHexString(lease) + "-" + serial;
     }
 
+    /** The key of a name's mark. Like a tombstone, it is in no queue. */
+    static String mark(String prefix, String name) {
+        return prefix + "///mark/" + encode(name);
+    }
+
+    /** The lock that a key under {@code PREFIX//} belongs to; empty unless it is a claim key or a marker. */
+    static Optional<String> name(String prefix, String key) {
+        String rest = claimKey(key).substring(prefix.length() + 2);
+        String encoded = rest.substring(0, Math.max(0, rest.indexOf('/')));
+        try {
+            String name = URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.UTF_8);
+            return name.isEmpty() || !encode(name).equals(encoded) ? Optional.empty() : Optional.of(name);
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
+    }
+
     String of(String owner) {
         return start + owner;
     }
@@ -117,10 +137,19 @@ final class StoredLayout {
      * @throws StoreFailure if it is of another format
      */
     static long seconds(String value) throws StoreFailure {
-        if (VALUES.matcher(value).matches()) {
-            return Long.parseLong(value.substring(FORMAT.length()));
+        if (!isKnown(value)) {
+            throw unknownFormat(value);
         }
-        throw new StoreFailure(
+        return Long.parseLong(value.substring(FORMAT.length()));
+    }
+
+    /** Whether this is the value of a claim key or marker in this format. */
+    static boolean isKnown(String value) {
+        return VALUES.matcher(value).matches();
+    }
+
+    static StoreFailure unknownFormat(String value) {
+        return new StoreFailure(
                 "what is stored for this name is not of format 1, the only one that this client knows: "
                         + dev.mortise.lock.spi.Claim.printable(
                                 value.length() > 20 ? value.substring(0, 20) + "..." : value),

@@ -138,8 +138,12 @@ class EtcdRightsTest {
         assertThat(backend.release(held.claim())).isTrue();
         Grant next = wait.get(20, TimeUnit.SECONDS).grant().orElseThrow();
         assertThat(next.token()).isGreaterThan(held.token());
-        assertThat(backend.release(next.claim())).isTrue();
-        assertThat(backend.release(next.claim())).isFalse();
+        backend.detached(next);
+        Grant heir = backend.adopt(next, Holds.claim(name, LEASE)).orElseThrow();
+        assertThat(backend.holders("", 1000)).containsKey(name);
+        assertThat(backend.advance(Holds.claim(name, LEASE), Long.MAX_VALUE, 1)).isEmpty();
+        assertThat(backend.release(heir.claim())).isTrue();
+        assertThat(backend.release(heir.claim())).isFalse();
     }
 
     @Test

@@ -3,7 +3,9 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.etcd.Transport.Ttl;
 import dev.mortise.lock.spi.BackendContext;
+import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
+import io.grpc.Status;
 import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -36,6 +38,22 @@ final class Intercepted {
                     default -> method.invoke(real, arguments);
                 });
         backend = new EtcdBackend((Transport) proxy, settings).opened();
+    }
+
+    /** Handles the next transaction that writes, and passes on all others. */
+    void onNextWrite(Function<TxnRequest, CompletableFuture<Result>> handler) {
+        onTxn = request -> {
+            if (request.getSuccessList().stream().allMatch(RequestOp::hasRequestRange)) {
+                return real.txn(request);
+            }
+            onTxn = real::txn;
+            return handler.apply(request);
+        };
+    }
+
+    /** A failure that leaves the outcome unknown. The backend resends after UNAVAILABLE, and not after DATA_LOSS. */
+    static CompletableFuture<Result> failure(Status status) {
+        return CompletableFuture.failedFuture(Failures.of(status.asException(), "server", true, Failures.Kind.PLAIN));
     }
 
     /** Handles the next transaction, and passes on later ones. */

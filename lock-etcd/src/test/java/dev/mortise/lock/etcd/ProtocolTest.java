@@ -228,7 +228,7 @@ class ProtocolTest {
         assertThat(backend.release(held.claim())).isFalse();
         assertThat(backend.acquire(Holds.claim("a", LEASE), Duration.ZERO).grant())
                 .isEmpty();
-        assertThat(backend.holder("a").orElseThrow().owner()).isEqualTo(held.owner());
+        assertThat(keys("a")).isEqualTo(1);
         pass(20);
         await().until(() -> keys("a") == 0);
     }

@@ -117,7 +117,8 @@ class QuarantineTest {
             assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);
         }
         assertThat(tryAcquire(held.claim())).isEmpty();
-        assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(held.token());
+        assertThat(server.count(MARKERS)).isEqualTo(1);
+        assertThat(backend.holder("a")).isEmpty();
         clock.addAndGet(LEASE.toNanos());
         await().ignoreExceptions().until(() -> tryAcquire(held.claim()).isPresent());
     }

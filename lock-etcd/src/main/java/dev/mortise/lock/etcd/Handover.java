@@ -1,0 +1,197 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import io.etcd.jetcd.api.RequestOp;
+import io.etcd.jetcd.api.TxnRequest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * Turns a claim into a ticket, and lets an heir replace a claim. Thread-safe.
+ *
+ * <p>Both get an etcd lease of their own, so that they end without this client's help. The replaced holder may still be
+ * working, as in a break. An heir's keys are therefore removed only by a release, or a full lease after the takeover.
+ */
+final class Handover {
+    private final Settings settings;
+    private final Wire wire;
+    private final LeasePool pool;
+    private final Claims claims;
+    private final Quarantine quarantine;
+
+    Handover(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine) {
+        this.settings = settings;
+        this.wire = wire;
+        this.pool = pool;
+        this.claims = claims;
+        this.quarantine = quarantine;
+    }
+
+    /** Moves the key and its marker to a lease that nobody renews. They expire together, without a quarantine. */
+    void detach(Grant grant) {
+        ClaimState state = claims.get(grant.claim());
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            if (state == null || state.token() != grant.token() || !state.beginDetach(settings.now())) {
+                throw ended();
+            }
+            try {
+                moveToOwnLease(state, limit);
+                claims.forget(state);
+            } finally {
+                state.endRelease();
+            }
+            if (claims.isClosed()) {
+                // Closing may have deleted the keys.
+                throw StoreFailure.closed().orEffect(true);
+            }
+        } catch (StoreFailure e) {
+            throw e.toException(wire.shown(), "detach " + settings.keys(grant.name()));
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private void moveToOwnLease(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        // A delayed create could otherwise bring the key back on the shared lease, with nobody to remove it.
+        claims.settle(state, limit);
+        long lease = wire.grant(state.lease().seconds()).await(limit).lease();
+        String value = StoredLayout.value(state.lease().seconds());
+        Result result = wire.txn(TxnRequest.newBuilder()
+                        .addCompare(Ops.createdAt(state.key(), state.token()))
+                        .addSuccess(Ops.put(state.key(), value, lease))
+                        .addSuccess(Ops.put(state.marker(), value, lease)))
+                .await(limit);
+        if (!result.succeeded()) {
+            throw ended();
+        }
+    }
+
+    private static StoreFailure ended() {
+        return new StoreFailure("the lease has ended", "acquire the lock again", false, null);
+    }
+
+    Optional<Grant> adopt(Grant held, Claim heir) {
+        if (!held.name().equals(heir.name())) {
+            throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
+        }
+        long unused = Settings.seconds(heir);
+        StoredLayout keys = settings.keys(heir.name());
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            while (mayAdopt(keys, held, heir, limit)) {
+                boolean retry = claims.get(heir) != null;
+                ClaimState state = stateOf(heir, limit);
+                try {
+                    return takeOver(held, state, retry, limit);
+                } catch (Failures.LeaseGone e) {
+                    // The heir's lease expired during a pause, or since an earlier call.
+                    claims.forget(state);
+                } finally {
+                    state.endAcquire(settings.now() + state.lease().nanos());
+                }
+            }
+            return Optional.empty();
+        } catch (StoreFailure e) {
+            throw e.orEffect(claims.get(heir) != null).toException(wire.shown(), "adopt " + keys);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** Whether the held claim is first, or the heir already is. No key can appear ahead of it later. */
+    private boolean mayAdopt(StoredLayout keys, Grant held, Claim heir, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        List<Entry> oldest =
+                QueueView.of(wire.read(Ops.oldest(keys, 2), limit), 0).ahead();
+        long first = oldest.stream().mapToLong(Entry::created).min().orElse(0);
+        return oldest.stream()
+                .filter(entry -> entry.created() == first)
+                .anyMatch(entry -> entry.key().equals(keys.of(heir.owner()))
+                        || (entry.key().equals(keys.of(held.owner())) && first == held.token()));
+    }
+
+    private ClaimState stateOf(Claim heir, Deadline limit) throws StoreFailure, InterruptedException {
+        ClaimState earlier = claims.get(heir);
+        if (earlier != null) {
+            if (earlier.resumeAcquire(settings.now())) {
+                return earlier;
+            }
+            claims.forget(earlier);
+        }
+        return claims.addHeir(heir, limit);
+    }
+
+    private Optional<Grant> takeOver(Grant held, ClaimState heir, boolean retry, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        String heldKey = heir.keys().of(held.owner());
+        TxnRequest.Builder request = TxnRequest.newBuilder()
+                .addCompare(Ops.createdAt(heldKey, held.token()))
+                .addCompare(Ops.absent(heir.key()))
+                .addCompare(Ops.absent(heir.marker()))
+                .addAllSuccess(clearQueue(heldKey, heir))
+                .mergeFrom(heir.create().build())
+                .addFailure(Ops.get(heir.key()));
+        long sent = settings.now();
+        Result result = claims.create(heir, request, limit);
+        if (!result.succeeded()) {
+            List<Entry> key = result.reads().get(0);
+            if (key.isEmpty() || key.get(0).lease() != heir.lease().id()) {
+                // If an earlier request took over, its keys end by themselves.
+                if (heir.token() == 0) {
+                    claims.forget(heir);
+                }
+                return Optional.empty();
+            }
+            heir.seen(key.get(0).created(), sent);
+        }
+        dropReplaced(held);
+        return confirm(heir, retry, limit);
+    }
+
+    /**
+     * Deletes every key of the name. Waiters must rejoin, because their tokens would be smaller than the heir's.
+     *
+     * <p><b>The order matters.</b> A waiter takes the lock when its watch shows the last key ahead go, so it must see its
+     * own key go before the held one. The ranges leave out the heir's keys, because etcd refuses a transaction whose puts
+     * and deletes overlap.
+     */
+    private static List<RequestOp> clearQueue(String heldKey, ClaimState heir) {
+        StoredLayout keys = heir.keys();
+        List<RequestOp> deletes =
+                new ArrayList<>(Ops.deleteExcept(keys.start(), keys.endOfClaims(), heldKey, heir.key()));
+        deletes.add(Ops.delete(heldKey));
+        deletes.addAll(Ops.deleteExcept(keys.endOfClaims(), keys.end(), heir.marker()));
+        return deletes;
+    }
+
+    private void dropReplaced(Grant held) {
+        ClaimState replaced = claims.get(held.claim());
+        if (replaced != null && replaced.token() == held.token()) {
+            replaced.markOver();
+            // Otherwise the keeper cancels its delayed creates.
+            if (!replaced.isInDoubt()) {
+                claims.forget(replaced);
+            }
+        }
+    }
+
+    /** @param retry whether the lease is from an earlier call, and must start again */
+    private Optional<Grant> confirm(ClaimState heir, boolean retry, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        QueueEntry entry = new QueueEntry(settings, wire, pool, claims, quarantine, heir);
+        if (retry) {
+            long sent = settings.now();
+            heir.lease().answered(sent, wire.keepAlive(heir.lease().id()).await(limit));
+            QueueView view = entry.read(limit);
+            if (view == null || !view.isFirst()) {
+                return Optional.empty();
+            }
+        }
+        return Optional.ofNullable(entry.grant(limit)).flatMap(Attempt::grant);
+    }
+}

@@ -1,0 +1,152 @@
+package dev.mortise.lock.etcd;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Holder;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** Reads who holds one lock, or all locks with a prefix. A lock in quarantine has no holder. Thread-safe. */
+final class Holders {
+    private static final Logger LOG = System.getLogger(Holders.class.getName());
+
+    /** Keys per read of a listing. */
+    static final int PAGE = 500;
+
+    private final Settings settings;
+    private final Wire wire;
+    private final Quarantine quarantine;
+
+    Holders(Settings settings, Wire wire, Quarantine quarantine) {
+        this.settings = settings;
+        this.wire = wire;
+        this.quarantine = quarantine;
+    }
+
+    Optional<Holder> of(String name) {
+        StoredLayout keys = settings.keys(Claim.requireName(name));
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            List<Entry> head = QueueView.of(wire.read(Ops.oldest(keys, QueueView.LIMIT), limit), 0)
+                    .ahead();
+            try {
+                quarantine.check(keys, head, limit);
+            } catch (StoreFailure e) {
+                LOG.log(Level.DEBUG, "quarantine not started; the user may have read access only", e);
+            }
+            Optional<Entry> key = holdersKey(keys, head);
+            return key.isEmpty()
+                    ? Optional.empty()
+                    : Optional.of(holder(keys, key.get(), left(key.get().lease(), limit)));
+        } catch (StoreFailure e) {
+            throw e.toException(wire.shown(), "look at " + keys);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    Map<String, Holder> list(String prefix, int limit) {
+        Map<String, Holder> found = new LinkedHashMap<>();
+        Map<Long, Long> leftByLease = new HashMap<>();
+        String cursor = settings.firstKey() + StoredLayout.encode(prefix);
+        String end = cursor + "\u007f";
+        try {
+            while (cursor.compareTo(end) < 0 && found.size() < limit) {
+                Page page = page(cursor, end);
+                for (Map.Entry<String, List<Entry>> queue : page.queues().entrySet()) {
+                    // The range of the prefix "a0" includes the markers of "a".
+                    if (found.size() < limit && queue.getKey().startsWith(prefix)) {
+                        add(queue.getKey(), queue.getValue(), leftByLease, found);
+                    }
+                }
+                cursor = page.next();
+            }
+            return found;
+        } catch (StoreFailure e) {
+            throw e.withoutEffect().toException(wire.shown(), "list locks");
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** The keys of some locks by name, and the key at which the listing continues. */
+    private record Page(Map<String, List<Entry>> queues, String next) {}
+
+    private Page page(String cursor, String end) throws StoreFailure, InterruptedException {
+        List<Entry> entries;
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            entries = wire.read(Ops.range(cursor, end).setLimit(PAGE), limit);
+        }
+        Map<String, List<Entry>> queues = new LinkedHashMap<>();
+        for (Entry entry : entries) {
+            StoredLayout.name(settings.prefix(), entry.key())
+                    .ifPresent(name -> queues.computeIfAbsent(name, any -> new ArrayList<>())
+                            .add(entry));
+        }
+        if (entries.size() < PAGE) {
+            return new Page(queues, end);
+        }
+        String last = entries.get(PAGE - 1).key();
+        Optional<String> cut = StoredLayout.name(settings.prefix(), last);
+        if (cut.isEmpty()) {
+            return new Page(queues, last + "\0");
+        }
+        // The page may end inside this queue, before its oldest key.
+        StoredLayout keys = settings.keys(cut.get());
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            queues.put(cut.get(), wire.read(Ops.range(keys.start(), keys.end()), limit));
+        }
+        return new Page(queues, keys.end());
+    }
+
+    private void add(String name, List<Entry> queue, Map<Long, Long> leftByLease, Map<String, Holder> found)
+            throws StoreFailure, InterruptedException {
+        StoredLayout keys = settings.keys(name);
+        Entry key = holdersKey(keys, queue).orElse(null);
+        if (key == null || !StoredLayout.isKnown(key.value())) {
+            return;
+        }
+        Long left = leftByLease.get(key.lease());
+        if (left == null) {
+            try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+                left = left(key.lease(), limit);
+            }
+            leftByLease.put(key.lease(), left);
+        }
+        found.put(name, holder(keys, key, left));
+    }
+
+    /** The oldest claim key, unless it waits for a quarantine. Clients of layout 1 have no marker and wait for none. */
+    private static Optional<Entry> holdersKey(StoredLayout keys, List<Entry> queue) {
+        return queue.stream()
+                .filter(entry -> !entry.isMarker())
+                .min(Comparator.comparingLong(Entry::created))
+                .filter(key -> queue.stream().noneMatch(entry -> entry.created() < key.created())
+                        || queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(keys.owner(key.key())))));
+    }
+
+    private static Holder holder(StoredLayout keys, Entry key, long left) throws StoreFailure {
+        return Holder.of(
+                keys.owner(key.key()),
+                key.created(),
+                Duration.ofSeconds(left),
+                Duration.ofSeconds(StoredLayout.seconds(key.value())));
+    }
+
+    /** In seconds; 0 if it has ended since. */
+    private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
+        try {
+            return Math.max(0, wire.timeToLive(lease).await(limit).seconds());
+        } catch (Failures.LeaseGone e) {
+            return 0;
+        }
+    }
+}

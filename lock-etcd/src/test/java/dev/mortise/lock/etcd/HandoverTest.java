@@ -1,0 +1,333 @@
+package dev.mortise.lock.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import io.etcd.jetcd.Client;
+import io.etcd.jetcd.api.TxnRequest;
+import io.etcd.jetcd.op.Cmp;
+import io.grpc.Status;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A ticket ends by itself after one lease, and an heir keeps others out whatever happens to its requests. */
+class HandoverTest {
+    private static final Duration SHORT = Duration.ofSeconds(3);
+    private static final Duration LONG = Duration.ofMinutes(10);
+    private static final String MARKERS = "mortise//a0 marker/";
+
+    private static EtcdServer server;
+
+    private final AtomicLong clock = new AtomicLong();
+    private final Intercepted client = new Intercepted(
+            List.of(new Connections.Address("127.0.0.1", server.port())),
+            BackendContext.of(clock::get, Duration.ofSeconds(3)));
+    private final EtcdBackend backend = client.backend;
+    private final Clients clients = new Clients();
+
+    @BeforeAll
+    static void start() {
+        server = new EtcdServer();
+    }
+
+    @AfterAll
+    static void stop() {
+        server.close();
+    }
+
+    @AfterEach
+    void close() {
+        backend.close();
+        clients.close();
+        server.deleteAll("mortise//");
+    }
+
+    private static Optional<Grant> tryAcquire(LockBackend by, String name, Duration lease) throws InterruptedException {
+        return by.acquire(Holds.claim(name, lease), Duration.ZERO).grant();
+    }
+
+    private Grant heldElsewhere(Duration lease) throws InterruptedException {
+        return tryAcquire(clients.backend(Via.URI, server.port()), "a", lease).orElseThrow();
+    }
+
+    private void loseNextResponse(Status status) {
+        client.onNextWrite(request -> client.real.txn(request).thenCompose(result -> Intercepted.failure(status)));
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void anAbandonedTicketEndsWithoutAQuarantineWhileItsClientRenewsOthers(Via via) throws Exception {
+        LockBackend holder = clients.backend(via, server.port());
+        Grant other = tryAcquire(holder, "b", SHORT).orElseThrow();
+        Grant ticket = tryAcquire(holder, "a", SHORT).orElseThrow();
+        long detached = System.nanoTime();
+        holder.detached(ticket);
+
+        await().atMost(Duration.ofSeconds(20)).until(() -> {
+            assertThat(holder.renew(List.of(other)).live()).hasSize(1);
+            return server.count("mortise//a/") == 0;
+        });
+
+        assertThat(System.nanoTime() - detached).isGreaterThan(SHORT.toNanos());
+        assertThat(tryAcquire(backend, "a", SHORT)).isPresent();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aTicketAndAMarkSurviveTheirClientAndARestart(Via via) throws Exception {
+        LockBackend holder = clients.backend(via, server.port());
+        Grant ticket = tryAcquire(holder, "a", LONG).orElseThrow();
+        holder.detached(ticket);
+        assertThat(holder.advance(Holds.claim("a", LONG), 0, 7)).isEmpty();
+        holder.close();
+
+        server.kill();
+        server.start();
+
+        LockBackend next = clients.backend(via, server.port());
+        assertThat(next.advance(Holds.claim("a", LONG), -1, 1)).hasValue(7);
+        assertThat(next.holder("a").orElseThrow().token()).isEqualTo(ticket.token());
+        assertThat(next.adopt(ticket, Holds.claim("a", LONG)).orElseThrow().token())
+                .isGreaterThan(ticket.token());
+    }
+
+    @Test
+    void aTicketIsNotKeptOrRemovedByItsClient() throws Exception {
+        Grant ticket = tryAcquire(backend, "a", LONG).orElseThrow();
+        loseNextResponse(Status.UNAVAILABLE);
+        Thread.currentThread().interrupt();
+        Grant successor;
+        try {
+            successor = backend.adopt(ticket, Holds.claim("a", LONG)).orElseThrow();
+            loseNextResponse(Status.UNAVAILABLE);
+            backend.detached(successor);
+        } finally {
+            assertThat(Thread.interrupted()).isTrue();
+        }
+
+        await().until(() -> backend.known() == 0);
+        assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(successor.token());
+    }
+
+    @Test
+    void aDelayedCreateCannotBringADetachedClaimBack() throws Exception {
+        AtomicReference<TxnRequest> delayed = new AtomicReference<>();
+        client.onNextWrite(request -> {
+            delayed.set(request);
+            return Intercepted.failure(Status.UNAVAILABLE);
+        });
+        Grant ticket = tryAcquire(backend, "a", LONG).orElseThrow();
+        backend.detached(ticket);
+        assertThat(backend.release(backend.adopt(ticket, Holds.claim("a", LONG))
+                        .orElseThrow()
+                        .claim()))
+                .isTrue();
+
+        assertThat(client.real.txn(delayed.get()).join().succeeded()).isFalse();
+    }
+
+    @Test
+    void costsAreAsDocumented() throws Exception {
+        Grant ticket = tryAcquire(backend, "a", LONG).orElseThrow();
+
+        assertCost(1, 1, () -> backend.detached(ticket));
+        assertCost(
+                2,
+                1,
+                () -> assertThat(backend.adopt(ticket, Holds.claim("a", LONG))).isPresent());
+        assertCost(
+                1,
+                0,
+                () -> assertThat(backend.adopt(ticket, Holds.claim("a", LONG))).isEmpty());
+        assertCost(2, 0, () -> backend.advance(Holds.claim("a", LONG), 0, 1));
+        assertCost(1, 0, () -> backend.advance(Holds.claim("a", LONG), 0, 1));
+        assertCost(1, 0, () -> backend.holders("", 10));
+    }
+
+    private static void assertCost(int transactions, int grants, Runnable call) {
+        long txnsBefore = server.calls("Txn");
+        long grantsBefore = server.calls("LeaseGrant");
+        call.run();
+        assertThat(server.calls("Txn") - txnsBefore).isEqualTo(transactions);
+        assertThat(server.calls("LeaseGrant") - grantsBefore).isEqualTo(grants);
+    }
+
+    @Test
+    void detachingALostClaimFails() throws Exception {
+        Grant held = tryAcquire(backend, "a", LONG).orElseThrow();
+        server.revokeLeases();
+
+        assertThatThrownBy(() -> backend.detached(held))
+                .isInstanceOf(LockStoreException.class)
+                .hasMessageContaining("has ended");
+        assertThat(server.count("mortise//a/")).isZero();
+    }
+
+    @Test
+    void anHeirsMarkerOutlastsAnEarlyRevocation() throws Exception {
+        assertThat(backend.adopt(heldElsewhere(LONG), Holds.claim("a", LONG))).isPresent();
+        server.revokeLeases();
+
+        assertThat(tryAcquire(clients.backend(Via.URI, server.port()), "a", LONG))
+                .isEmpty();
+    }
+
+    @Test
+    void aRetryAfterALostResponseRestartsTheLease() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        Claim heir = Holds.claim("a", LONG);
+        loseNextResponse(Status.DATA_LOSS);
+        assertThatThrownBy(() -> backend.adopt(held, heir))
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.mayHaveTakenEffect()).isTrue());
+        long token = backend.holder("a").orElseThrow().token();
+        clock.addAndGet(TimeUnit.SECONDS.toNanos(1));
+
+        assertThat(backend.adopt(held, Holds.claim("a", LONG))).isEmpty();
+        assertThat(backend.adopt(held, heir).orElseThrow())
+                .returns(token, Grant::token)
+                .returns(clock.get(), Grant::since);
+    }
+
+    /** The replaced holder may still be working. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void anHeirWithAnUnknownOutcomeIsNeverDeleted(boolean closes) throws Exception {
+        Grant held = heldElsewhere(LONG);
+        loseNextResponse(Status.DATA_LOSS);
+        assertThatThrownBy(() -> backend.adopt(held, Holds.claim("a", LONG))).isInstanceOf(LockStoreException.class);
+
+        if (!closes) {
+            clock.addAndGet(LONG.toNanos());
+            await().until(() -> backend.known() == 0);
+        }
+        backend.close();
+
+        assertThat(server.count("mortise//a")).isEqualTo(2);
+    }
+
+    @Test
+    void anHeirStaysForALeaseFromTheTakeoverAndNotFromItsGrant() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        client.onNextWrite(request -> {
+            clock.addAndGet(LONG.toNanos() / 5);
+            return client.real.txn(request);
+        });
+        Grant heir = backend.adopt(held, Holds.claim("a", LONG)).orElseThrow();
+
+        clock.set(Holds.deadline(heir) + LONG.toNanos() / 10);
+        backend.close();
+
+        assertThat(server.count(MARKERS)).isEqualTo(1);
+    }
+
+    @Test
+    void aPausedHeirWhoseLeaseExpiredGrantsAnother() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        client.onNextWrite(request -> {
+            long lease = request.getSuccessList().stream()
+                    .mapToLong(op -> op.getRequestPut().getLease())
+                    .max()
+                    .orElseThrow();
+            server.ctl("lease", "revoke", Long.toHexString(lease));
+            return client.real.txn(request);
+        });
+
+        Grant heir = backend.adopt(held, Holds.claim("a", LONG)).orElseThrow();
+
+        assertThat(backend.renew(List.of(heir)).live()).hasSize(1);
+    }
+
+    @Test
+    void aDelayedTakeoverHasNoEffectAfterTheHeirsRelease() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        Claim heir = Holds.claim("a", LONG);
+        AtomicReference<TxnRequest> delayed = new AtomicReference<>();
+        client.onNextWrite(request -> {
+            delayed.set(request);
+            client.once(resent -> Intercepted.failure(Status.DATA_LOSS));
+            return Intercepted.failure(Status.UNAVAILABLE);
+        });
+        assertThatThrownBy(() -> backend.adopt(held, heir)).isInstanceOf(LockStoreException.class);
+        assertThat(backend.release(heir)).isFalse();
+
+        assertThat(client.real.txn(delayed.get()).join().succeeded()).isFalse();
+    }
+
+    @Test
+    void aWaitersPlaceCannotBeAdopted() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        Transport.Result waiter = client.real
+                .txn(TxnRequest.newBuilder()
+                        .addSuccess(Ops.put("mortise//a/waiter", "1:30", 0))
+                        .build())
+                .join();
+
+        assertThat(backend.adopt(
+                        Claim.of("a", "waiter", LONG).granted(LONG, waiter.revision(), 0), Holds.claim("a", LONG)))
+                .isEmpty();
+        assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(held.token());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aBrokenLockStaysClosedUntilItsHoldersDeadline(boolean breakerCloses) throws Exception {
+        LockBackend holder = clients.backend(Via.URI, server.port());
+        LockBackend breaker = clients.backend(Via.JETCD, server.port());
+        LockBackend rival = clients.backend(Via.URI, server.port());
+        Grant held = tryAcquire(holder, "a", SHORT).orElseThrow();
+
+        Duration lease = breaker.holder("a").orElseThrow().lease().orElseThrow();
+        Grant heir = breaker.adopt(held, Holds.claim("a", lease)).orElseThrow();
+        assertThat(breaker.renew(List.of(heir)).live()).hasSize(1);
+        if (breakerCloses) {
+            breaker.close();
+        }
+        assertThat(holder.renew(List.of(held)).ended()).hasSize(1);
+        assertThat(holder.release(held.claim())).isFalse();
+
+        assertThat(rival.acquire(Holds.claim("a", LONG), Duration.ofSeconds(30)).grant())
+                .isPresent();
+        assertThat(System.nanoTime() - Holds.deadline(held)).isPositive();
+    }
+
+    @Test
+    void theFencePassesFromTheHolderToTheHeir() throws Exception {
+        try (Client jetcd =
+                Client.builder().endpoints("http://127.0.0.1:" + server.port()).build()) {
+            EtcdFence fence = new EtcdFence(jetcd);
+            Grant ticket = tryAcquire(backend, "a", LONG).orElseThrow();
+            Cmp former = fence.of("a", ticket.token()).orElseThrow();
+            backend.detached(ticket);
+
+            Grant heir = backend.adopt(ticket, Holds.claim("a", LONG)).orElseThrow();
+
+            Cmp current = fence.of("a", heir.token()).orElseThrow();
+            assertThat(fence.of("a", ticket.token())).isEmpty();
+            assertThat(jetcd.getKVClient().txn().If(former).commit().get().isSucceeded())
+                    .isFalse();
+            assertThat(jetcd.getKVClient().txn().If(current).commit().get().isSucceeded())
+                    .isTrue();
+        }
+    }
+}
