@@ -8,6 +8,7 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -114,6 +115,23 @@ final class Connections implements AutoCloseable {
     @Nullable
     HostAndPort master(int slot) {
         return servers.master(slot);
+    }
+
+    /** One slot per master, by a fresh topology: a request without a key is never redirected. */
+    List<Integer> slotOfEachMaster(Deadline wait) throws InterruptedException {
+        if (!servers.isCluster()) {
+            return List.of(0);
+        }
+        boolean unused = background.await(refresh(null), wait);
+        Map<HostAndPort, Integer> slots = new HashMap<>();
+        for (int slot = 0; slot < StoredLayout.SLOTS; slot++) {
+            HostAndPort master = servers.master(slot);
+            if (master != null) {
+                slots.putIfAbsent(master, slot);
+            }
+        }
+        // Without any master, a call for slot 0 reports that.
+        return slots.isEmpty() ? List.of(0) : List.copyOf(slots.values());
     }
 
     /** A call within the call timeout that continues through interrupts. */

@@ -14,8 +14,9 @@ import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
 
@@ -49,6 +50,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
                     : lease.plusMillis(50))
             .fair(false)
             .outlivesClient(true)
+            .marks(true)
+            .lists(true)
             .build();
 
     private final Settings settings;
@@ -58,6 +61,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
     private final Acquisition acquisition;
     private final RenewalBatch renewal;
     private final Release release;
+    private final Marks marks;
+    private final Listing listing;
     private volatile Set<String> versions = Set.of();
 
     RedisBackend(Settings settings, Connections connections) {
@@ -70,6 +75,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
         Replicas replicas = new Replicas(settings, release);
         acquisition = new Acquisition(settings, connections, hints, contention, release, replicas);
         renewal = new RenewalBatch(settings, connections, replicas);
+        marks = new Marks(settings, connections, replicas);
+        listing = new Listing(settings, connections);
         connections.start(hints::maintain);
     }
 
@@ -141,19 +148,17 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     @Override
     public Optional<Holder> holder(String name) {
-        StoredLayout keys = settings.keys(Claim.requireName(name));
-        return connections.callUninterruptibly(settings, "look at " + keys, keys, (link, wait) -> {
-            List<?> answer = (List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of());
-            if (answer.size() == 2) {
-                throw Replies.otherFormat(Replies.text(answer.get(1)));
-            }
-            return answer.isEmpty()
-                    ? Optional.<Holder>empty()
-                    : Optional.of(Holder.of(
-                            Replies.text(answer.get(0)),
-                            Long.parseLong(Replies.text(answer.get(1))),
-                            Duration.ofMillis(Math.max(0, (Long) answer.get(2)))));
-        });
+        return listing.holder(name);
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return listing.holders(prefix, limit);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return marks.advance(by, from, to);
     }
 
     @Override

@@ -11,7 +11,7 @@ import redis.clients.jedis.Protocol;
 import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 
-/** Implements option {@code replicas}: a grant or renewal counts only after enough replicas acknowledge it. */
+/** Implements option {@code replicas}: a grant, renewal or mark counts only after enough replicas acknowledge it. */
 final class Replicas {
     private static final Logger LOG = System.getLogger(Replicas.class.getName());
 
@@ -62,6 +62,22 @@ final class Replicas {
                         : "let the user WAIT, or do not ask for replicas",
                 !undone,
                 error);
+    }
+
+    /** Throws unless enough replicas acknowledge a mark. The mark stays, and its owner may retry. */
+    void requireForMark(Link link, Deadline wait) throws StoreFailure {
+        try {
+            if (acknowledged(link, wait)) {
+                return;
+            }
+        } catch (JedisDataException e) {
+            throw Failures.answered(e).orEffect(true);
+        }
+        throw StoreFailure.temporary(
+                "fewer than " + settings.replicas() + " replicas acknowledged the mark in time",
+                "see why the replicas lag or are gone, or ask for fewer (replicas)",
+                true,
+                null);
     }
 
     /** Uses half of the remaining time, and leaves the rest for a release. */

@@ -21,6 +21,7 @@ enum Script {
     RENEW,
     RELEASE,
     ADOPT,
+    ADVANCE,
     HOLDER;
 
     private static final Pattern LINE = Pattern.compile("user_script:([1-9]\\d{0,5})");

@@ -1,6 +1,9 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.NameEncoding;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import redis.clients.jedis.util.JedisClusterCRC16;
 
@@ -49,6 +52,28 @@ final class StoredLayout {
      */
     private static String encode(String name) {
         return NameEncoding.encode(name, "{}");
+    }
+
+    /** The {@code SCAN} pattern for the lock keys of all names with this start. */
+    static String lockPattern(String prefix, String start) {
+        return prefix + ":{" + encode(start).replaceAll("[*?\\[\\]\\\\]", "\\\\$0") + "*}:lock";
+    }
+
+    /** The name of a key that matches {@link #lockPattern}; empty if it is another kind of key. */
+    static Optional<String> nameOfLock(String prefix, String key) {
+        try {
+            String name = URLDecoder.decode(
+                    key.substring(key.indexOf('{') + 1, key.lastIndexOf('}')).replace("+", "%2B"),
+                    StandardCharsets.UTF_8);
+            return !name.isEmpty() && of(prefix, name).lock().equals(key) ? Optional.of(name) : Optional.empty();
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
+    }
+
+    /** {@code format:value:owner}; never expires. */
+    String mark() {
+        return stem + "mark";
     }
 
     /** {@code format:lease:token:owner} of the live claim; ends with it. */

@@ -179,6 +179,21 @@ class RightsTest {
     }
 
     @Test
+    void marksNeedNoFurtherRightAndListingNeedsScan() throws Exception {
+        user("least", "secret", RIGHTS);
+        try (LockBackend backend = least()) {
+            assertThat(backend.advance(claim("a"), 0, 5)).isEmpty();
+            assertThat(backend.advance(claim("a"), -1, 1)).hasValue(5);
+            acquire(backend, "a");
+            assertThatThrownBy(() -> backend.holders("", 10))
+                    .isInstanceOf(LockStoreException.class)
+                    .hasMessageContainingAll("'scan'", "docs/stores/redis.md");
+            server.ask("ACL", "SETUSER", "least", "+scan");
+            assertThat(backend.holders("", 10)).containsOnlyKeys("a");
+        }
+    }
+
+    @Test
     void theListedRightsSuffice() throws Exception {
         List<String> all = new ArrayList<>(RIGHTS);
         all.addAll(LOOKS);

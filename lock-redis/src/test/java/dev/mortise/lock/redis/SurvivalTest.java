@@ -175,8 +175,15 @@ class SurvivalTest {
                             .isEmpty();
                     assertThat(other.release(held.claim())).isTrue();
                 }
+                // The retry of a mark must wait for the replicas too.
+                Claim marker = ScriptsTest.claim("a");
+                for (int i = 0; i < 2; i++) {
+                    assertThatThrownBy(() -> backend.advance(marker, 0, 5))
+                            .hasMessageContaining("replicas acknowledged the mark");
+                }
                 link.heal();
                 await().atMost(Duration.ofSeconds(30)).ignoreExceptions().until(() -> acquire(backend) != null);
+                assertThat(backend.advance(marker, 0, 5)).isEmpty();
             }
         }
     }

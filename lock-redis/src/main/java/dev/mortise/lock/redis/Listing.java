@@ -1,0 +1,127 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Holder;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import redis.clients.jedis.CommandArguments;
+import redis.clients.jedis.HostAndPort;
+import redis.clients.jedis.Protocol;
+
+/** Reads the holder of one lock, or of all that a {@code SCAN} of each master finds. */
+final class Listing {
+    private static final String START = "0";
+    private static final int KEYS_PER_SCAN = 1000;
+
+    /** Small enough for the socket's buffer, also with the longest names. */
+    private static final int READS_PER_PIPELINE = 16;
+
+    private record Page(HostAndPort server, String cursor, List<String> names) {}
+
+    private final Settings settings;
+    private final Connections connections;
+
+    Listing(Settings settings, Connections connections) {
+        this.settings = settings;
+        this.connections = connections;
+    }
+
+    Optional<Holder> holder(String name) {
+        StoredLayout keys = settings.keys(Claim.requireName(name));
+        return connections.callUninterruptibly(
+                settings,
+                "look at " + keys,
+                keys,
+                (link, wait) -> decode((List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of())));
+    }
+
+    Map<String, Holder> holders(String prefix, int limit) {
+        Map<String, Holder> found = new HashMap<>();
+        try {
+            for (int slot : slots()) {
+                Page page = null;
+                while (found.size() < limit && (page == null || !page.cursor().equals(START))) {
+                    page = scan(slot, prefix, page);
+                    read(slot, page.names(), found, limit);
+                }
+            }
+            return found;
+        } catch (StoreFailure e) {
+            throw e.withoutEffect().toException(settings.store(), "list the locks");
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private List<Integer> slots() throws InterruptedException {
+        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
+            return connections.slotOfEachMaster(wait);
+        }
+    }
+
+    private Page scan(int slot, String prefix, @Nullable Page previous) throws StoreFailure, InterruptedException {
+        CommandArguments request = new CommandArguments(Protocol.Command.SCAN)
+                .add(previous == null ? START : previous.cursor())
+                .add("MATCH")
+                .add(StoredLayout.lockPattern(settings.prefix(), prefix))
+                .add("COUNT")
+                .add(KEYS_PER_SCAN);
+        return call(slot, (link, wait) -> {
+            if (previous != null && !previous.server().equals(link.server)) {
+                // A cursor has no meaning on another server.
+                throw StoreFailure.temporary("the master changed during the scan", "try again", false, null);
+            }
+            List<?> reply = (List<?>) link.exchange(wait, request);
+            List<String> names = new ArrayList<>();
+            for (Object key : (List<?>) reply.get(1)) {
+                StoredLayout.nameOfLock(settings.prefix(), Replies.text(key))
+                        .filter(name -> name.startsWith(prefix))
+                        .ifPresent(names::add);
+            }
+            return new Page(link.server, Replies.text(reply.get(0)), names);
+        });
+    }
+
+    private void read(int slot, List<String> names, Map<String, Holder> found, int limit)
+            throws StoreFailure, InterruptedException {
+        for (int from = 0; from < names.size() && found.size() < limit; from += READS_PER_PIPELINE) {
+            List<String> batch = names.subList(from, Math.min(names.size(), from + READS_PER_PIPELINE));
+            List<CommandArguments> requests = batch.stream()
+                    .map(name -> Script.HOLDER.run(List.of(settings.keys(name).lock()), List.of()))
+                    .toList();
+            List<Object> replies = call(slot, (link, wait) -> link.exchange(wait, requests));
+            for (int i = 0; i < batch.size() && found.size() < limit; i++) {
+                String name = batch.get(i);
+                // After an error reply, a call of its own loads the script, follows the redirect, or throws.
+                Optional<Holder> holder = replies.get(i) instanceof List<?> reply ? decode(reply) : holder(name);
+                holder.ifPresent(each -> found.put(name, each));
+            }
+        }
+    }
+
+    private <T> T call(int slot, Connections.Exchange<T> exchange) throws StoreFailure, InterruptedException {
+        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
+            return connections.call(Connections.Lane.OTHERS, slot, null, wait, exchange);
+        }
+    }
+
+    private static Optional<Holder> decode(List<?> reply) throws StoreFailure {
+        if (reply.size() == 2) {
+            throw Replies.otherFormat(Replies.text(reply.get(1)));
+        }
+        return reply.isEmpty()
+                ? Optional.empty()
+                : Optional.of(Holder.of(
+                        Replies.text(reply.get(0)),
+                        Long.parseLong(Replies.text(reply.get(1))),
+                        Duration.ofMillis(Math.max(0, (Long) reply.get(2))),
+                        Duration.ofMillis(Long.parseLong(Replies.text(reply.get(3))))));
+    }
+}
