@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -57,6 +58,12 @@ interface Node {
 
     /** Who holds the name at this server: {@code look.lua}. */
     CompletableFuture<Optional<Look>> look(String name);
+
+    /** Sets the name's mark if it is at most {@code from}: {@code advance.lua}. */
+    CompletableFuture<Marked> advance(String name, String owner, long from, long to);
+
+    /** One page of the locks whose names start with the prefix: {@code scan.lua}. */
+    CompletableFuture<Page> scan(String prefix, String cursor);
 
     /** When a joining server starts to vote. */
     enum Admission {
@@ -189,6 +196,12 @@ interface Node {
 
     /** Who holds a name at one server. */
     record Look(String owner, long token, long restMillis) {}
+
+    /** A name's mark at one server after an advance, and whether the caller's owner has set it. */
+    record Marked(long value, boolean own) {}
+
+    /** Some locks of one server by name, and the cursor of the next page. */
+    record Page(String cursor, Map<String, Look> locks) {}
 
     /** No answer. */
     final class Silence extends Exception {

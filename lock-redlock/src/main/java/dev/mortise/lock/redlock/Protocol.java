@@ -137,6 +137,14 @@ final class Protocol {
         return release.release(name, owner, removedAt);
     }
 
+    Marks marks() {
+        return new Marks(quorum);
+    }
+
+    Listing listing(String prefix, int limit) {
+        return new Listing(quorum, prefix, limit);
+    }
+
     /** Who has the name at a majority of servers. */
     CompletableFuture<Optional<Look>> holder(String name) {
         CompletableFuture<Optional<Look>> result = new CompletableFuture<>();

@@ -205,13 +205,46 @@ final class RedisNode implements Node {
 
     @Override
     public CompletableFuture<Optional<Look>> look(String name) {
-        return call(Script.LOOK, List.of(StoredLayout.META, StoredLayout.lock(name)), List.of(), () -> true, a -> {
-            String key = text(a, 2);
-            int space = key.indexOf(' ');
-            return space < 0
-                    ? Optional.empty()
-                    : Optional.of(
-                            new Look(key.substring(0, space), Long.parseLong(key.substring(space + 1)), number(a, 3)));
+        return call(
+                Script.LOOK,
+                List.of(StoredLayout.META, StoredLayout.lock(name)),
+                List.of(),
+                () -> true,
+                a -> look(a, 2));
+    }
+
+    /** Reads "OWNER TOKEN" and the rest that follows it. */
+    private static Optional<Look> look(List<Object> answer, int at) {
+        String key = text(answer, at);
+        int space = key.indexOf(' ');
+        return space < 0
+                ? Optional.empty()
+                : Optional.of(new Look(
+                        key.substring(0, space), Long.parseLong(key.substring(space + 1)), number(answer, at + 1)));
+    }
+
+    @Override
+    public CompletableFuture<Marked> advance(String name, String owner, long from, long to) {
+        return call(
+                Script.ADVANCE,
+                List.of(StoredLayout.META, StoredLayout.mark(name)),
+                List.of(owner, String.valueOf(from), String.valueOf(to)),
+                () -> true,
+                a -> new Marked(number(a, 2), number(a, 3) == 1));
+    }
+
+    @Override
+    public CompletableFuture<Page> scan(String prefix, String cursor) {
+        List<String> arguments = List.of(cursor, StoredLayout.lockPattern(prefix));
+        return call(Script.SCAN, List.of(StoredLayout.META), arguments, () -> true, a -> {
+            Map<String, Look> locks = new HashMap<>();
+            for (int at = 3; at < a.size(); at += 3) {
+                Optional<Look> look = look(a, at + 1);
+                StoredLayout.nameOfLock(text(a, at))
+                        .filter(name -> name.startsWith(prefix))
+                        .ifPresent(name -> look.ifPresent(held -> locks.put(name, held)));
+            }
+            return new Page(text(a, 2), locks);
         });
     }
 

@@ -19,8 +19,11 @@ import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -93,6 +96,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
                         StoreEvent.STORE_CLOCK_STEP)
                 .leases(SHORTEST_LEASE, longest, Duration.ofMillis(1))
                 .freedWithin(lease -> lease.plus(GRAIN))
+                .whyNoHandover(
+                        "competing heirs can split the servers so that none wins, and a lease cannot exceed longest-lease")
+                .marks(true)
+                .lists(true)
                 .build();
     }
 
@@ -237,7 +244,34 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         String tried = "holder " + Claim.printable(Claim.requireName(name));
         requireOpen(tried);
         return call(tried, new Resends(context, protocol.terms()), () -> protocol.holder(name))
-                .map(look -> Holder.of(look.owner(), look.token(), Duration.ofMillis(Math.max(0, look.restMillis()))));
+                .map(RedlockBackend::holder);
+    }
+
+    private static Holder holder(Node.Look look) {
+        return Holder.of(look.owner(), look.token(), Duration.ofMillis(Math.max(0, look.restMillis())));
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        String tried = "list the locks";
+        Listing listing = protocol.listing(prefix, limit);
+        do {
+            requireOpen(tried);
+        } while (call(tried, new Resends(context, protocol.terms()), listing::next));
+        Map<String, Holder> holders = new HashMap<>();
+        listing.found().forEach((name, look) -> holders.put(name, holder(look)));
+        return holders;
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        String tried = (from < 0 ? "read" : "advance") + " the mark of " + Claim.printable(by.name());
+        requireOpen(tried);
+        Resends resends = new Resends(context, protocol.terms());
+        Marks marks = protocol.marks();
+        return from == Long.MAX_VALUE
+                ? await(tried, marks.reset(by.name(), by.owner(), to), resends.limit())
+                : call(tried, resends, () -> marks.advance(by.name(), by.owner(), from, to));
     }
 
     @Override

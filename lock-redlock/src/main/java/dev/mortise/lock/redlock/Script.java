@@ -18,6 +18,8 @@ enum Script {
     JOIN,
     ENROL,
     LOOK,
+    ADVANCE,
+    SCAN,
     PROBE;
 
     /** The whole script. */

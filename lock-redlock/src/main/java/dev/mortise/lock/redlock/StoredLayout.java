@@ -2,6 +2,9 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.redlock.Node.Terms;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** The keys and values that each server stores. The Lua scripts describe their fields. */
@@ -19,6 +22,27 @@ final class StoredLayout {
     /** Holds the largest token accepted for the name. */
     static String fence(String name) {
         return META + ":fence:" + encode(name);
+    }
+
+    /** Holds the value and the owner that set it, and never expires. */
+    static String mark(String name) {
+        return META + ":mark:" + encode(name);
+    }
+
+    /** The {@code SCAN} pattern for the lock keys of all names with this start. */
+    static String lockPattern(String start) {
+        return lock(start).replaceAll("[*?\\[\\]\\\\]", "\\\\$0") + "*";
+    }
+
+    /** The name of a key that matches {@link #lockPattern}; empty if no name has this key. */
+    static Optional<String> nameOfLock(String key) {
+        try {
+            String name =
+                    URLDecoder.decode(key.substring(lock("").length()).replace("+", "%2B"), StandardCharsets.UTF_8);
+            return !name.isEmpty() && lock(name).equals(key) ? Optional.of(name) : Optional.empty();
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
     }
 
     static String encode(String name) {

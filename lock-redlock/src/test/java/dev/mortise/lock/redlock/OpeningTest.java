@@ -209,6 +209,10 @@ class OpeningTest {
             assertThat(holds.take(b, "x y %", LEASE)).isEmpty();
             assertThat(holds.renew(a, hold)).isTrue();
             assertThat(a.holder("x y %")).isPresent();
+            assertThat(a.advance(Holds.claim("job", LEASE), 0, 5)).isEmpty();
+            assertThatThrownBy(() -> a.holders("", 10)).hasMessageContaining("+scan");
+            three.servers.forEach(server -> server.ask("ACL", "SETUSER", "app", "+scan"));
+            assertThat(a.holders("", 10)).containsOnlyKeys("x y %");
             assertThat(holds.release(a, hold)).isTrue();
             three.servers.get(0).ask("ACL", "SETUSER", "app", "-info");
             three.servers.get(1).ask("ACL", "SETUSER", "app", "-info");

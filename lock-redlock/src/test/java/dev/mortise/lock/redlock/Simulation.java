@@ -651,6 +651,16 @@ final class Simulation {
         public CompletableFuture<Optional<Look>> look(String name) {
             return send(c, node, List.of(), () -> "look", server -> server.look(name));
         }
+
+        @Override
+        public CompletableFuture<Marked> advance(String name, String owner, long from, long to) {
+            throw new UnsupportedOperationException("marks are not simulated");
+        }
+
+        @Override
+        public CompletableFuture<Page> scan(String prefix, String cursor) {
+            throw new UnsupportedOperationException("listing is not simulated");
+        }
     }
 
     // ------------------------------------------------------------------------------------------------- clients
