@@ -329,9 +329,14 @@ final class Session {
     }
 
     CompletableFuture<Reply> write(String path, byte[] data) {
+        return write(path, data, -1);
+    }
+
+    /** Only if the node has this version; -1 for any. */
+    CompletableFuture<Reply> write(String path, byte[] data, int version) {
         Sent sent = new Sent(true);
         handle.setData(
-                path, data, -1, (code, asked, context, stat) -> sent.answered(code, null, stat, null, null), null);
+                path, data, version, (code, asked, context, stat) -> sent.answered(code, null, stat, null, null), null);
         return sent.reply;
     }
 

@@ -92,6 +92,22 @@ final class Sessions {
         }
     }
 
+    /** A session for requests that own no node, preferably an open one. The caller must call {@code removeUser(1)}. */
+    Session anySession(Deadline limit) throws StoreFailure, InterruptedException {
+        lock.lock();
+        try {
+            for (Session session : sessions) {
+                if (isOpen(session) && !isStale(session)) {
+                    session.addUser(1);
+                    return session;
+                }
+            }
+        } finally {
+            lock.unlock();
+        }
+        return sessionFor(Math.max(settings.shortest(), TimeUnit.SECONDS.toNanos(10)), 1, limit);
+    }
+
     private @Nullable Session ready(long lease, int pathBytes) {
         for (Session session : sessions) {
             if (isOpen(session)

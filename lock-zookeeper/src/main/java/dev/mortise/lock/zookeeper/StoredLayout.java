@@ -1,9 +1,12 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.NameEncoding;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -33,6 +36,21 @@ final class StoredLayout {
 
     String container(String name) {
         return root + "/" + encode(name);
+    }
+
+    /** Persistent, with the data {@code VALUE OWNER}. No container's name starts with a dot. */
+    String mark(String name) {
+        return root + "/.mark:" + encode(name);
+    }
+
+    /** The lock that a child of the root stands for; empty for a mark or a foreign node. */
+    static Optional<String> nameOfContainer(String node) {
+        try {
+            String name = URLDecoder.decode(node.replace("+", "%2B"), StandardCharsets.UTF_8);
+            return !name.isEmpty() && encode(name).equals(node) ? Optional.of(name) : Optional.empty();
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
     }
 
     /** What the server adds the number to. */

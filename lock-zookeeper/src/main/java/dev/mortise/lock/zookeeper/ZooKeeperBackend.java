@@ -16,7 +16,9 @@ import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.zookeeper.Session.Reply;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -76,6 +78,10 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                         .plusMillis(300))
                 .fair(true)
                 .outlivesClient(false)
+                .whyNoHandover(
+                        "a claim is an ephemeral node, which ends with its client's session and cannot move to another")
+                .marks(true)
+                .lists(true)
                 .build();
     }
 
@@ -167,11 +173,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     Reply node = first == null ? list : limit.get(session.read(container + "/" + first));
                     Stat stat = node.stat();
                     if (first != null && node.isFine() && stat != null) {
-                        String owner = StoredLayout.owner(first);
-                        return Optional.of(Holder.of(
-                                owner == null ? first : owner,
-                                stat.getCzxid(),
-                                Duration.ofMillis(millis(node.data()))));
+                        return Optional.of(Listing.holder(first, stat, node.data()));
                     }
                     if (!node.is(Code.NONODE) && !node.isToBeSentAgain() && !synced.isToBeSentAgain()) {
                         throw Failures.answered(node.code(), container);
@@ -193,8 +195,14 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         }
     }
 
-    private static long millis(String text) {
-        return text.matches("\\d{1,12}") ? Long.parseLong(text) : 0;
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return Listing.holders(settings, connector, sessions, prefix, limit);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return Advance.run(settings, sessions, by, from, to);
     }
 
     @Override

@@ -159,6 +159,8 @@ class ZooKeeperRightsTest {
         assertThat(backend.acquire(claim("a"), Duration.ZERO).grant()).isEmpty();
         assertThat(backend.renew(List.of(held)).live()).hasSize(1);
         assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(held.token());
+        assertThat(backend.advance(claim("a"), 5, 5)).isEmpty();
+        assertThat(backend.holders("", 10)).containsOnlyKeys("a");
         assertThat(backend.release(held.claim())).isTrue();
         Grant next = wait.get(30, TimeUnit.SECONDS).grant().orElseThrow();
         assertThat(next.token()).isGreaterThan(held.token());

@@ -1,0 +1,125 @@
+package dev.mortise.lock.zookeeper;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.zookeeper.Session.Reply;
+import java.nio.charset.StandardCharsets;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.data.Stat;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One compare-and-set of a mark: a read behind a sync, then a write that is conditional on the version that was read.
+ * After a conflict or a lost response it reads again, and recognizes its own write by the owner.
+ */
+final class Advance {
+    private static final Pattern DATA = Pattern.compile("(\\d{1,16}) (.+)");
+
+    private final Settings settings;
+    private final Sessions sessions;
+    private final Claim by;
+    private final String path;
+    private final long from;
+    private final long to;
+
+    /** Whether a write has had an unknown outcome. */
+    private boolean inDoubt;
+
+    private Advance(Settings settings, Sessions sessions, Claim by, long from, long to) {
+        this.settings = settings;
+        this.sessions = sessions;
+        this.by = by;
+        this.from = from;
+        this.to = to;
+        path = settings.paths().mark(by.name());
+    }
+
+    static OptionalLong run(Settings settings, Sessions sessions, Claim by, long from, long to) {
+        return new Advance(settings, sessions, by, from, to).run();
+    }
+
+    private OptionalLong run() {
+        String call = (from < 0 ? "read" : "advance") + " the mark of";
+        try (Deadline limit = Deadline.uninterruptible(settings.context().callTimeout())) {
+            while (true) {
+                Session session = sessions.anySession(limit);
+                try {
+                    OptionalLong result = attempt(session, limit);
+                    if (result != null) {
+                        return result;
+                    }
+                    sessions.waitForConnection(session, limit);
+                } finally {
+                    session.removeUser(1);
+                }
+            }
+        } catch (StoreFailure e) {
+            throw settings.failed(call, by.name(), e.orEffect(inDoubt));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw settings.failed(call, by.name(), Failures.silence("interrupted"));
+        }
+    }
+
+    /** Null if it has to be repeated. */
+    @SuppressWarnings("NullableOptional") // Empty is one of the SPI's answers.
+    private @Nullable OptionalLong attempt(Session session, Deadline limit) throws StoreFailure, InterruptedException {
+        CompletableFuture<Reply> sync = session.sync(path);
+        Reply read = sessions.answer(session, session.read(path), limit);
+        if (!read.isAnswer() || !sessions.answer(session, sync, limit).isAnswer()) {
+            return null;
+        }
+        long mark = 0;
+        if (read.isFine()) {
+            Matcher data = parse(read.data());
+            if (data.group(2).equals(by.owner())) {
+                return OptionalLong.empty();
+            }
+            mark = Long.parseLong(data.group(1));
+        } else if (!read.is(Code.NONODE)) {
+            throw Failures.answered(read.code(), path);
+        }
+        if (mark > from) {
+            return OptionalLong.of(mark);
+        }
+        return write(session, read.isFine() ? read.stat() : null, limit) ? OptionalLong.empty() : null;
+    }
+
+    private boolean write(Session session, @Nullable Stat existing, Deadline limit)
+            throws StoreFailure, InterruptedException {
+        byte[] data = (to + " " + by.owner()).getBytes(StandardCharsets.UTF_8);
+        Reply reply = sessions.answer(
+                session,
+                existing == null ? session.createRoot(path, data) : session.write(path, data, existing.getVersion()),
+                limit);
+        if (!reply.isAnswer()) {
+            inDoubt = true;
+            if (from == Long.MAX_VALUE) {
+                // A second reset could undo an advance that followed the first.
+                throw Failures.answered(reply.code(), path);
+            }
+        } else if (reply.is(Code.NONODE)) {
+            Reply unused = new RootNode(settings.paths(), "").ensure(session, limit);
+        } else if (!reply.isFine() && !reply.is(Code.BADVERSION) && !reply.is(Code.NODEEXISTS)) {
+            throw Failures.answered(reply.code(), path);
+        }
+        return reply.isFine();
+    }
+
+    private Matcher parse(String data) throws StoreFailure {
+        Matcher matcher = DATA.matcher(data);
+        if (!matcher.matches()) {
+            throw new StoreFailure(
+                    path + " does not hold a mark of the format '" + StoredLayout.FORMAT + "'",
+                    "delete the node, or choose another path",
+                    false,
+                    null);
+        }
+        return matcher;
+    }
+}
