@@ -234,6 +234,7 @@ public final class LockClient implements AutoCloseable {
         private @Nullable String label;
         private int tokenEpoch;
         private @Nullable TimeSource time;
+        private @Nullable Workers workers;
 
         private Builder(@Nullable StoreAddress address, @Nullable LockBackend backend) {
             this.address = address;
@@ -314,6 +315,13 @@ public final class LockClient implements AutoCloseable {
             return this;
         }
 
+        /** For simulations, which schedule the threads. */
+        @CanIgnoreReturnValue
+        Builder workers(Workers workers) {
+            this.workers = workers;
+            return this;
+        }
+
         /** Connects, if this was made from a URI. Throws as {@link LockClient#connect(String)} does. */
         @CheckReturnValue
         public LockClient build() {
@@ -347,7 +355,9 @@ public final class LockClient implements AutoCloseable {
                 store = opened.toString();
             }
             try {
-                Workers workers = time instanceof VirtualTime virtual ? Workers.in(virtual) : Workers.threads();
+                Workers workers = Objects.requireNonNullElseGet(
+                        this.workers,
+                        () -> time instanceof VirtualTime virtual ? Workers.in(virtual) : Workers.threads());
                 Engine engine = new Engine(new EngineContext(
                         store,
                         opened.guarantees(),

@@ -1,0 +1,138 @@
+package dev.mortise.lock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import dev.mortise.lock.spi.LockBackend;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class HandoverTest {
+    private static final Duration THREE_SECONDS = Duration.ofSeconds(3);
+
+    private final VirtualTime time = new VirtualTime();
+    private final InMemoryBackend store = new InMemoryBackend(time);
+    private final LockClient client = client(store);
+    private final DistributedLock cart = client.lock("cart");
+
+    private LockClient client(LockBackend backend) {
+        return LockClient.builder(backend).time(time).label("x".repeat(96)).build();
+    }
+
+    @Test
+    void aTicketEndsAtTheDeadlineOfItsHold() throws Exception {
+        String ticket = cart.holdAtMost(THREE_SECONDS).acquire().detach();
+        time.advance(THREE_SECONDS);
+        assertThat(cart.adopt(ticket)).isEmpty();
+        assertThat(cart.tryAcquire()).isPresent();
+    }
+
+    @Test
+    void aLaterDeadlineDoesNotLengthenATicketButBindsItsHeir() throws Exception {
+        String ticket = cart.holdAtMost(Duration.ofMinutes(10)).acquire().detach();
+        assertThat(cart.checkTicket(ticket)).contains(Duration.ofSeconds(30));
+        time.advance(Duration.ofSeconds(20));
+        Lease heir = cart.adopt(ticket).orElseThrow();
+        time.advance(Duration.ofSeconds(579));
+        assertThat(heir.isHeld()).isTrue();
+        time.advance(Duration.ofSeconds(1));
+        assertThat(heir.isHeld()).isFalse();
+        assertThat(store.holder("cart")).isEmpty();
+    }
+
+    @Test
+    void anHeirCanShortenTheHold() throws Exception {
+        String ticket = cart.holdFor(Duration.ofMinutes(10)).acquire().detach();
+        String shorter =
+                cart.holdAtMost(THREE_SECONDS).adopt(ticket).orElseThrow().detach();
+        assertThat(cart.checkTicket(shorter)).contains(THREE_SECONDS);
+    }
+
+    @Test
+    void aThousandHandoversDoNotMoveTheDeadline() throws Exception {
+        Instant deadline = time.wallClock().plusSeconds(600);
+        String ticket = cart.holdFor(Duration.ofSeconds(600)).acquire().detach();
+        for (int i = 0; i < 1000; i++) {
+            time.advance(Duration.ofNanos(1_234_567));
+            ticket = cart.adopt(ticket).orElseThrow().detach();
+        }
+        assertThat(TicketOwners.deadline(Ticket.parse(ticket).owner())).contains(deadline);
+    }
+
+    @Test
+    void anEditedDeadlineMatchesNoClaim() throws Exception {
+        Ticket real =
+                Ticket.parse(cart.holdFor(Duration.ofSeconds(60)).acquire().detach());
+        String owner = TicketOwners.withDeadline(
+                real.owner().substring(0, real.owner().lastIndexOf('.')),
+                time.wallClock().plusSeconds(3600));
+        assertThat(cart.adopt(new Ticket("cart", owner, real.token(), real.lease()).toString()))
+                .isEmpty();
+        assertThat(cart.adopt(real.toString())).isPresent();
+    }
+
+    @Test
+    void aLostResponseDuringADetachIsRetried() throws Exception {
+        LockClient flaky = client(ChangedBackend.losingResponses(store, "adopt", 2));
+        String ticket =
+                flaky.lock("cart").holdFor(Duration.ofSeconds(60)).acquire().detach();
+        assertThat(cart.adopt(ticket)).isPresent();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"adopt", "detached"})
+    void aDetachThatFailsAfterItsRenewalReleasesTheLock(String method) throws Exception {
+        LockClient failing = client(ChangedBackend.losingResponses(store, method, Integer.MAX_VALUE));
+        Lease lease = failing.lock("cart").holdFor(Duration.ofMinutes(10)).acquire();
+        assertThatThrownBy(lease::detach).isInstanceOf(LockStoreException.class).hasMessageContaining("being released");
+        assertThat(lease.isHeld()).isFalse();
+        time.advance(Duration.ZERO);
+        assertThat(store.holder("cart")).isEmpty();
+    }
+
+    @Test
+    void onlyATicketWithADeadlineIsBrokenAtOnce() throws Exception {
+        String ticket = cart.holdFor(Duration.ofMinutes(10)).acquire().detach();
+        assertThat(client.revoke("cart", client.holder("cart").orElseThrow().owner()))
+                .contains(Duration.ZERO);
+        assertThat(cart.adopt(ticket)).isEmpty();
+
+        Lease heir = cart.adopt(cart.holdFor(Duration.ofMinutes(10)).acquire().detach())
+                .orElseThrow();
+        assertThat(client.revoke("cart", client.holder("cart").orElseThrow().owner()))
+                .contains(Duration.ofMinutes(10));
+        heir.close();
+        assertThat(cart.tryAcquire()).isEmpty();
+    }
+
+    @Test
+    void aStoreWithoutHandoverGivesItsReasonAndAnAlternative() throws Exception {
+        String ticket = client.lock("other").acquire().detach();
+        LockClient without =
+                client(ChangedBackend.declaring(store, g -> g.whyNoHandover("its nodes belong to sessions")));
+        Lease lease = without.lock("cart").acquire();
+        assertThat(List.of(
+                        catchThrowable(lease::detach),
+                        catchThrowable(() -> without.lock("other").adopt(ticket)),
+                        catchThrowable(() -> without.lock("other").checkTicket(ticket))))
+                .allSatisfy(e -> assertThat(e)
+                        .isInstanceOf(IllegalStateException.class)
+                        .hasMessageContainingAll("its nodes belong to sessions", "reservation row"));
+        assertThatThrownBy(() -> without.revoke(
+                        "cart", without.holder("cart").orElseThrow().owner()))
+                .hasMessageContaining("stop the process xxx");
+        assertThatThrownBy(() -> without.holders("", 1)).hasMessageContaining("cannot list");
+        assertThat(lease.isHeld()).isTrue();
+
+        assertThat(LockStores.of(without, client).at(Stakes.LOW)).isSameAs(without);
+        assertThat(LockStores.of(without, client).withHandover(Stakes.LOW)).isSameAs(client);
+        assertThatThrownBy(() -> LockStores.of(without).withHandover(Stakes.LOW))
+                .isInstanceOf(StakesNotMetException.class)
+                .hasMessageContaining("BEST_EFFORT without hand-over");
+    }
+}
