@@ -75,6 +75,10 @@
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>
+    <dependency>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+    </dependency>
     <!-- For `mortise tck`, which runs no tests of JUnit; and, in tests, for the network between the members of a cluster. -->
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -12,6 +12,8 @@ import picocli.CommandLine.Model.PositionalParamSpec;
  * parsing. All values are texts here, because picocli's messages about other types show them, secrets too.
  */
 final class Commands {
+    static final String VERBS = "run, status, list, break, mark, stores, tck, prune, init or replace";
+
     private Commands() {}
 
     static CommandSpec mortise() {
@@ -24,6 +26,9 @@ final class Commands {
                         .build())
                 .addSubcommand("run", run())
                 .addSubcommand("status", status())
+                .addSubcommand("list", list())
+                .addSubcommand("break", breakLock())
+                .addSubcommand("mark", mark())
                 .addSubcommand("stores", stores())
                 .addSubcommand("tck", tck())
                 .addSubcommand("prune", prune())
@@ -46,6 +51,14 @@ final class Commands {
                         "--wait",
                         "--timeout"))
                 .addOption(flag("Do not wait: the same as --wait 0.", "-n", "--nb", "--nonblock"))
+                .addOption(value(
+                        "TIME",
+                        "Skip the command if this scheduled time, or a later one, was started before: 2026-03-01T02:00Z or 2026-03-01. A crash does not repeat the slot.",
+                        "--slot"))
+                .addOption(value(
+                        "DURATION",
+                        "Skip the command if it was started less than this long ago. Choose less than the period of the timer: 55m for an hourly job.",
+                        "--once-per"))
                 .addOption(flag("Take an exclusive lock, which is the default.", "-x", "-e", "--exclusive"))
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
                 .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
@@ -63,20 +76,49 @@ final class Commands {
                         .customSynopsis("mortise run NAME [OPTIONS] -- COMMAND [ARGUMENT...]")
                         .footer(
                                 "",
-                                "COMMAND finds the fencing token in MORTISE_TOKEN. Exit code: COMMAND's own; 1 not acquired;"
+                                "COMMAND finds the fencing token in MORTISE_TOKEN. Exit code: COMMAND's own; 1 not acquired or skipped;"
                                         + " 64 usage; 69 store; 70 internal; 75 lock lost; 126, 127 not executable, not found;"
                                         + " 128+n signal n."));
     }
 
-    private static CommandSpec status() {
+    private static CommandSpec onStore(String verb, PositionalParamSpec positional) {
         return CommandSpec.create()
-                .name("status")
-                .addPositional(name())
+                .name(verb)
+                .addPositional(positional)
                 .addOption(store())
                 .addOption(option())
                 .addOption(passwordFile())
-                .addOption(help())
+                .addOption(help());
+    }
+
+    private static CommandSpec status() {
+        return onStore("status", name())
+                .addOption(json())
                 .usageMessage(usage("Tells who holds the lock NAME: for people, not for decisions."));
+    }
+
+    private static CommandSpec list() {
+        return onStore("list", positional("PREFIX", "Only names that start with this text."))
+                .addOption(json())
+                .addOption(value("N", "The most locks to print. Default 1000.", "--limit"))
+                .usageMessage(usage("Lists the held locks. The list is not a snapshot."));
+    }
+
+    private static CommandSpec breakLock() {
+        return onStore("break", name())
+                .addOption(
+                        value("OWNER", "Only if this owner, as list and status print it, holds the lock.", "--owner"))
+                .usageMessage(
+                        usage("Takes the lock NAME from a holder that is stuck.")
+                                .footer(
+                                        "",
+                                        "The lock stays closed for one more lease, so that there are never two holders. ZooKeeper and Redlock cannot do this; the error names the process to stop."));
+    }
+
+    private static CommandSpec mark() {
+        return onStore("mark", name())
+                .addOption(flag("Forget the mark, so that any slot can run again.", "--reset"))
+                .usageMessage(usage("Prints the last slot of the job NAME, or the end of its last interval."));
     }
 
     private static CommandSpec prune() {
@@ -94,6 +136,7 @@ final class Commands {
     private static CommandSpec stores() {
         return CommandSpec.create()
                 .name("stores")
+                .addOption(json())
                 .addOption(help())
                 .usageMessage(usage("Lists the kinds of store found, with what they promise and their options."));
     }
@@ -188,13 +231,21 @@ final class Commands {
     }
 
     private static PositionalParamSpec name() {
+        return positional("NAME", "The lock: any text, told apart by case.");
+    }
+
+    private static PositionalParamSpec positional(String label, String description) {
         return PositionalParamSpec.builder()
                 .index("0")
                 .arity("0..1")
                 .type(String.class)
-                .paramLabel("NAME")
-                .description("The lock: any text, told apart by case.")
+                .paramLabel(label)
+                .description(description)
                 .build();
+    }
+
+    private static OptionSpec json() {
+        return flag("Print JSON.", "--json");
     }
 
     private static OptionSpec store() {
@@ -246,7 +297,7 @@ final class Commands {
                         + see;
             }
             return e.getCommandLine().getParent() == null
-                    ? "there is no such command; expected run, status, stores, tck, prune, init or replace" + see
+                    ? "there is no such command; expected " + VERBS + see
                     : "there is one argument too many"
                             + (e.getCommandLine().getCommandName().equals("run")
                                     ? "; a command to run goes behind two dashes: -- COMMAND"

@@ -26,4 +26,9 @@ final class Failure extends Exception {
         super(message, cause);
         this.code = code;
     }
+
+    /** The store lacks a feature, or holds a mark that needs an operator. */
+    static Failure refusedByStore(IllegalStateException refusal) {
+        return new Failure(UNAVAILABLE, String.valueOf(refusal.getMessage()), refusal);
+    }
 }

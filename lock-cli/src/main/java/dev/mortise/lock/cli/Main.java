@@ -1,24 +1,15 @@
 package dev.mortise.lock.cli;
 
-import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.ClientOptions;
 import dev.mortise.lock.jdbc.JdbcLocks;
 import dev.mortise.lock.redlock.RedlockLocks;
-import dev.mortise.lock.spi.BackendProvider;
-import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.PrintStream;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
-import java.util.Optional;
 import java.util.Properties;
-import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.CommandSpec;
@@ -90,47 +81,21 @@ final class Main {
             return 0;
         }
         if (!parsed.hasSubcommand()) {
-            throw new Failure(
-                    Failure.USAGE,
-                    "say what to do: run, status, stores, tck, prune, init or replace; see mortise --help");
+            throw new Failure(Failure.USAGE, "say what to do: " + Commands.VERBS + "; see mortise --help");
         }
         ParseResult command = parsed.subcommand();
         String verb = command.commandSpec().name();
-        if (end + 1 < arguments.count() && !verb.equals("run") && !verb.equals("status")) {
+        if (end + 1 < arguments.count() && !verb.equals("run") && !OperatorCommands.VERBS.contains(verb)) {
             throw new Failure(Failure.USAGE, "mortise " + verb + " takes nothing after --; remove the dashes");
         }
         return switch (verb) {
             case "run" -> RunOptions.read(command, arguments, dashes).call();
-            case "status" -> status(command, arguments, dashes);
+            case "stores" -> StoresCommand.call(command.hasMatchedOption("--json"));
             case "init", "replace" -> administer(verb, command);
             case "prune" -> prune(command);
             case "tck" -> tck(command);
-            default -> stores();
+            default -> OperatorCommands.call(command, arguments, dashes);
         };
-    }
-
-    private int status(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
-        String name = parsed.matchedPositionalValue(0, null);
-        if (name == null && dashes >= 0 && arguments.count() == dashes + 2) {
-            name = arguments.text(dashes + 1);
-        } else if (dashes >= 0 || name == null) {
-            throw new Failure(Failure.USAGE, "name one lock: mortise status NAME");
-        }
-        Store store =
-                Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
-        try (LockClient client = LockClient.builder(
-                        store.isDefault ? store.uri : StoreFiles.existing(store.uri), store.options)
-                .build()) {
-            Optional<Holder> holder = client.holder(name);
-            if (holder.isPresent()) {
-                Holder h = holder.get();
-                System.out.println(Text.quoted(name) + " is held by " + Text.visible(h.owner()) + ", token " + h.token()
-                        + ", for " + seconds(h.rest()) + " s unless renewed");
-            } else {
-                System.out.println(Text.quoted(name) + " is free");
-            }
-        }
-        return 0;
     }
 
     private static int prune(ParseResult parsed) throws Failure {
@@ -175,41 +140,6 @@ final class Main {
                 .filter(provider -> provider.schemes().containsKey(store.scheme()))
                 .flatMap(provider -> provider.options().stream())
                 .anyMatch(option -> option.name().equals("password"));
-    }
-
-    private static String seconds(Duration d) {
-        return d.toSeconds() + "." + d.toMillisPart() / 100;
-    }
-
-    private int stores() {
-        Providers providers = Providers.find();
-        PrintStream out = System.out;
-        Map<String, BackendProvider> byScheme = new TreeMap<>();
-        for (BackendProvider provider : providers.loaded()) {
-            for (String scheme : provider.schemes().keySet()) {
-                byScheme.put(scheme, provider);
-            }
-        }
-        byScheme.forEach((scheme, provider) -> {
-            out.println(scheme);
-            Guarantees promised = provider.schemes().get(scheme);
-            if (promised != null) {
-                out.println("  " + promised);
-            }
-            for (Option<?> option : provider.options()) {
-                out.println("  -o " + option);
-            }
-        });
-        out.println("every store");
-        ClientOptions.ALL.forEach(option -> out.println("  -o " + option));
-        out.println("  -o user, password, password-file: the login, where the store has one.");
-        if (byScheme.isEmpty()) {
-            out.println("none: put a module such as lock-jdbc on the class path");
-        }
-        for (String failed : providers.failed()) {
-            Text.complain("cannot be loaded: " + failed);
-        }
-        return 0;
     }
 
     /** As Maven has written it into the jar. */

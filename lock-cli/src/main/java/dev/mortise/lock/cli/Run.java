@@ -1,6 +1,5 @@
 package dev.mortise.lock.cli;
 
-import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
@@ -12,7 +11,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import sun.misc.Signal;
@@ -33,7 +31,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     private final Arguments arguments;
     private final int command;
     private final Duration lease;
-    private final @Nullable Duration patience;
+    private final Admission admission;
     private final int conflict;
     private final boolean foreground;
 
@@ -50,7 +48,6 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
 
     /**
      * @param arguments of which those from {@code command} on are the command
-     * @param patience null for ever
      */
     Run(
             Store store,
@@ -58,7 +55,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             Arguments arguments,
             int command,
             Duration lease,
-            @Nullable Duration patience,
+            Admission admission,
             int conflict,
             boolean foreground) {
         this.store = store;
@@ -66,7 +63,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         this.arguments = arguments;
         this.command = command;
         this.lease = lease;
-        this.patience = patience;
+        this.admission = admission;
         this.conflict = conflict;
         this.foreground = foreground;
     }
@@ -132,9 +129,8 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             guardian.awaitReady();
             // SQLite's driver runs a program when it is loaded, and swallows the interrupt of that wait.
             throwIfSignalled();
-            Lease lease = acquire(client.lock(name));
+            Lease lease = admission.acquire(client.lock(name)).orElse(null);
             if (lease == null) {
-                Text.notice(Text.quoted(name) + " is held by somebody else");
                 return conflict;
             }
             held = lease;
@@ -148,14 +144,6 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             }
             return code;
         }
-    }
-
-    private @Nullable Lease acquire(DistributedLock lock) throws InterruptedException {
-        if (patience == null) {
-            return lock.acquire();
-        }
-        Optional<Lease> lease = patience.isZero() ? lock.tryAcquire() : lock.tryAcquire(patience);
-        return lease.orElse(null);
     }
 
     private void release(Lease lease) {

@@ -2,12 +2,15 @@ package dev.mortise.lock.cli;
 
 import dev.mortise.lock.spi.Option;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
 /** Reads the arguments of {@code mortise run}. */
 final class RunOptions {
     private static final Option<Duration> WAIT = Option.duration("--wait", "", "");
+    private static final Option<Duration> ONCE_PER = Option.duration("--once-per", "", "");
     private static final Option<Duration> LEASE = Option.duration("--lease", "30s", "");
 
     private RunOptions() {}
@@ -35,7 +38,7 @@ final class RunOptions {
         if (parsed.hasMatchedOption("--quiet")) {
             Text.beQuiet();
         }
-        Duration patience = patience(parsed);
+        Admission admission = admission(parsed);
         int conflict = conflict(parsed.matchedOptionValue("--conflict-exit-code", null));
         boolean foreground = parsed.hasMatchedOption("--foreground");
         Store store =
@@ -46,7 +49,7 @@ final class RunOptions {
                 line == null ? arguments : Arguments.forShell(line),
                 line == null ? command : 0,
                 lease(parsed, store),
-                patience,
+                admission,
                 conflict,
                 foreground);
     }
@@ -65,6 +68,38 @@ final class RunOptions {
             Text.notice("warning: --lease overrides the store's option lease");
         }
         return lease;
+    }
+
+    private static Admission admission(ParseResult parsed) throws Failure {
+        Duration patience = patience(parsed);
+        String slot = parsed.matchedOptionValue("--slot", null);
+        String interval = parsed.matchedOptionValue(ONCE_PER.name(), null);
+        if (slot == null && interval == null) {
+            return patience == null ? Admission.unlimitedWait() : Admission.within(patience);
+        }
+        if (patience != null && !patience.isZero()) {
+            throw new Failure(Failure.USAGE, "--slot and --once-per skip a run whose lock is held; remove --wait");
+        }
+        if (interval == null) {
+            return Admission.once(slot(Objects.requireNonNull(slot)));
+        }
+        if (slot != null) {
+            throw new Failure(Failure.USAGE, "--slot and --once-per exclude each other; give one of them");
+        }
+        Duration least = ONCE_PER.parse(interval);
+        if (least.isZero()) {
+            throw new Failure(Failure.USAGE, "--once-per must be longer than 0, such as 55m");
+        }
+        return Admission.atMostEvery(least);
+    }
+
+    private static Instant slot(String text) throws Failure {
+        Instant slot = Slots.parse(text);
+        if (slot.isAfter(Instant.now().plus(Duration.ofDays(1)))) {
+            Text.notice("warning: slot " + slot + " is more than a day ahead, and blocks all earlier slots;"
+                    + " mortise mark NAME --reset undoes that");
+        }
+        return slot;
     }
 
     /** Null for no limit. */

@@ -1,8 +1,12 @@
 package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Election;
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.Leases;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.MariaDbServer;
@@ -11,10 +15,13 @@ import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -67,6 +74,9 @@ class AllStoresTest {
                 assertThat(lease.isHeld()).isTrue();
                 assertThat(lease.release()).isTrue();
             }
+            for (LockClient client : clients) {
+                assertRecipesWork(client);
+            }
         } finally {
             for (LockClient client : clients) {
                 client.close();
@@ -75,5 +85,38 @@ class AllStoresTest {
                 each.close();
             }
         }
+    }
+
+    private static void assertRecipesWork(LockClient client) throws Exception {
+        String store = client.toString();
+        Instant slot = Instant.now();
+        assertThat(client.lock("job").tryRunOnce(slot, lease -> {})).as(store).isTrue();
+        assertThat(client.lock("job").tryRunOnce(slot, lease -> {})).as(store).isFalse();
+
+        try (Election election = client.lock("r/leader").elect(lease -> new CountDownLatch(1).await());
+                Leases set = client.all("r/b", "r/a").acquire();
+                Lease permit = client.permits("r/p", 1).acquire()) {
+            await().atMost(Mortise.LONG).until(() -> election.lease().isPresent());
+            assertThat(election.leader().orElseThrow().token())
+                    .as(store)
+                    .isEqualTo(election.lease().orElseThrow().token());
+            assertThat(client.holders("r/", 10)).as(store).containsOnlyKeys("r/a", "r/b", "r/leader", "r/p#permit-0");
+        }
+
+        if (!client.guarantees().outlivesClient()) {
+            assertThat(client.guarantees().whyNoHandover()).as(store).isPresent();
+            return;
+        }
+        DistributedLock cart = client.lock("cart");
+        String first = cart.holdFor(Duration.ofMinutes(10)).acquire().detach();
+        String second = cart.adopt(first).orElseThrow().detach();
+        assertThat(cart.checkTicket(first)).as(store).isEmpty();
+        assertThat(cart.checkTicket(second).orElseThrow())
+                .as(store)
+                .isBetween(Duration.ofMinutes(9), Duration.ofMinutes(10));
+        assertThat(client.revoke("cart", client.holder("cart").orElseThrow().owner()))
+                .as(store)
+                .contains(Duration.ZERO);
+        assertThat(cart.tryAcquire().orElseThrow().release()).as(store).isTrue();
     }
 }

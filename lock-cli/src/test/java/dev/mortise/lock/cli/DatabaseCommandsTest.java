@@ -7,28 +7,10 @@ import dev.mortise.lock.jdbc.MariaDbServer;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** {@code mortise prune}, and the commands on MySQL. */
-class DatabaseCommandsTest {
-    private final Processes processes = new Processes();
-
-    @TempDir
-    Path folder;
-
-    @AfterEach
-    void stop() {
-        processes.close();
-    }
-
-    private Mortise ends(int code, String... arguments) throws Exception {
-        Mortise run = Mortise.start(processes, folder, arguments);
-        assertThat(run.exit()).as(run.err()).isEqualTo(code);
-        return run;
-    }
-
+class DatabaseCommandsTest extends CommandTest {
     @Test
     void pruneRefusesWhatItCannotPrune() throws Exception {
         Path missing = folder.resolve("missing.db");

@@ -74,6 +74,8 @@ final class Application {
                         .getLocation()
                         .toURI());
             case "acquire" -> keep(Optional.of(locks.lock(name).acquire()));
+            case "reserve" ->
+                keep(locks.lock(name).holdAtMost(Duration.ofMinutes(10)).tryAcquire());
             case "try" -> keep(locks.lock(name).tryAcquire(Duration.ofMillis(Long.parseLong(words[2]))));
             case "adopt" -> keep(locks.lock(name).adopt(words[2]));
             case "release" -> leases.remove(name).release();

@@ -124,6 +124,12 @@ class MixedReleaseTest {
                             .as("a used ticket")
                             .isEqualTo("refused");
                     adopts(old, current.call("detach cart"), adopted);
+                    long reserved = current.number("reserve seat");
+                    assertThat(old.number("adopt seat " + current.call("detach seat")))
+                            .as("a ticket with a deadline")
+                            .isGreaterThan(reserved);
+                } else if (kind != Kind.REDLOCK && kind != Kind.ZOOKEEPER) {
+                    waitsThroughAHandover(old, current);
                 }
                 excludes(old, current);
                 excludes(current, old);
@@ -144,6 +150,18 @@ class MixedReleaseTest {
         long token = heir.number("adopt cart " + ticket);
         assertThat(token).isGreaterThan(previousToken);
         return token;
+    }
+
+    /** The release has no hand-over on this store, but must respect one. */
+    private static void waitsThroughAHandover(ApplicationProcess old, ApplicationProcess current) throws IOException {
+        long reserved = current.number("reserve cart");
+        String ticket = current.call("detach cart");
+        assertThat(old.call("try cart 200")).isEqualTo("refused");
+        old.send("acquire cart");
+        long adopted = adopts(current, ticket, reserved);
+        adopted = adopts(current, current.call("detach cart"), adopted);
+        assertThat(current.call("release cart")).isEqualTo("true");
+        assertThat(Long.parseLong(old.response())).isGreaterThan(adopted);
     }
 
     private static void excludes(ApplicationProcess holder, ApplicationProcess rival) throws IOException {
