@@ -30,6 +30,7 @@
     <module>lock-redlock</module>
     <module>examples/hazelcast</module>
     <module>lock-cli</module>
+    <module>examples/programs</module>
     <module>lock-bench</module>
   </modules>
 

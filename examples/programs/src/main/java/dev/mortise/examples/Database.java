@@ -1,0 +1,63 @@
+package dev.mortise.examples;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.jdbc.JdbcFence;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The resource that the examples protect: an SQLite file, whatever store holds the locks. Its tables have no unique
+ * constraints, so only the locks and their tokens keep it consistent.
+ */
+final class Database {
+    private final String url;
+
+    Database(Path file, String table) throws SQLException {
+        url = "jdbc:sqlite:" + file + "?busy_timeout=30000&transaction_mode=IMMEDIATE";
+        execute(List.of(), "CREATE TABLE IF NOT EXISTS " + table);
+    }
+
+    /**
+     * Runs one statement in a transaction that first checks the tokens, and returns the first column of its result.
+     *
+     * @throws dev.mortise.lock.jdbc.StaleTokenException if a later holder of one of the locks has been here
+     */
+    List<String> execute(List<Lease> leases, String sql, Object... parameters) throws SQLException {
+        try (Connection transaction = DriverManager.getConnection(url)) {
+            transaction.setAutoCommit(false);
+            for (Lease lease : leases) {
+                new JdbcFence().check(transaction, lease.name(), lease.token());
+            }
+            List<String> column = query(transaction, sql, parameters);
+            transaction.commit();
+            return column;
+        }
+    }
+
+    List<String> execute(Lease lease, String sql, Object... parameters) throws SQLException {
+        return execute(List.of(lease), sql, parameters);
+    }
+
+    private static List<String> query(Connection connection, String sql, Object[] parameters) throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            for (int i = 0; i < parameters.length; i++) {
+                statement.setObject(i + 1, parameters[i]);
+            }
+            List<String> column = new ArrayList<>();
+            if (statement.execute()) {
+                try (ResultSet rows = statement.getResultSet()) {
+                    while (rows.next()) {
+                        column.add(rows.getString(1));
+                    }
+                }
+            }
+            return column;
+        }
+    }
+}

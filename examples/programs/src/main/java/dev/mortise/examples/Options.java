@@ -1,0 +1,72 @@
+package dev.mortise.examples;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockException;
+import dev.mortise.lock.spi.Option;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.TreeMap;
+
+/** The command line of an example: pairs of {@code --name value}. */
+final class Options {
+    interface Program {
+        void run(Options options) throws Exception;
+    }
+
+    private final Map<String, String> values;
+
+    private Options(Map<String, String> values) {
+        this.values = values;
+    }
+
+    /** Runs a program that has these options besides {@code --store} and {@code --data}. */
+    static void run(String[] args, Map<String, String> defaults, Program program) throws Exception {
+        Map<String, String> values = new TreeMap<>(defaults);
+        values.put("--store", "");
+        values.put("--data", System.getProperty("examples.data", "example-data"));
+        try {
+            for (int i = 0; i < args.length; i++) {
+                String[] pair = args[i].split("=", 2);
+                if (!values.containsKey(pair[0]) || (pair.length == 1 && i + 1 == args.length)) {
+                    throw new IllegalArgumentException("the options are " + values.keySet() + ", each with a value");
+                }
+                values.put(pair[0], pair.length == 2 ? pair[1] : args[++i]);
+            }
+            program.run(new Options(values));
+        } catch (IllegalArgumentException | IllegalStateException | LockException | IOException e) {
+            System.err.println("error: " + e.getMessage());
+            System.exit(1);
+        }
+    }
+
+    String text(String name) {
+        return values.getOrDefault(name, "");
+    }
+
+    Duration duration(String name) {
+        return Option.duration(name, "", "").parse(text(name));
+    }
+
+    int number(String name) {
+        return Option.number(name, 0, 0, 65_535, "").parse(text(name));
+    }
+
+    LockClient connect() throws IOException {
+        String store = text("--store");
+        return LockClient.connect(store.isEmpty() ? "jdbc:sqlite:" + folder().resolve("locks.db") : store);
+    }
+
+    /** One file per store, because tokens of different stores cannot be compared. The query is not part of its identity. */
+    Database database(String table) throws IOException, SQLException {
+        int store = text("--store").replaceFirst("\\?.*", "").hashCode();
+        return new Database(folder().resolve("data-" + Integer.toHexString(store) + ".db"), table);
+    }
+
+    private Path folder() throws IOException {
+        return Files.createDirectories(Path.of(text("--data")));
+    }
+}

@@ -1,0 +1,94 @@
+package dev.mortise.examples;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.tck.testing.ServerProcess;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Base of the tests that run the examples as processes, on one store and one data folder. */
+abstract class Programs {
+    static final Duration PATIENCE = Duration.ofSeconds(90);
+
+    @TempDir
+    Path data;
+
+    private final Deque<AutoCloseable> started = new ArrayDeque<>();
+
+    <T extends AutoCloseable> T own(T resource) {
+        started.push(resource);
+        return resource;
+    }
+
+    @AfterEach
+    void stopAll() throws Exception {
+        for (AutoCloseable each : started) {
+            each.close();
+        }
+    }
+
+    String sqlite() {
+        return "jdbc:sqlite:" + data.resolve("locks.db") + "?lease=4s";
+    }
+
+    /** For tests that pause a process, which could otherwise stop while it has SQLite's file lock. */
+    String redis() {
+        return "redis://127.0.0.1:" + own(new RedisServer()).port() + "?lease=4s";
+    }
+
+    ServerProcess start(Class<?> program, String store, String... options) {
+        ServerProcess process = own(new ServerProcess());
+        List<String> arguments = new ArrayList<>(List.of(
+                "-Dorg.sqlite.tmpdir=" + process.folder(),
+                program.getName(),
+                "--store",
+                store,
+                "--data",
+                data.toString()));
+        arguments.addAll(List.of(options));
+        process.start(attempt -> ServerProcess.java(arguments), () -> true);
+        return process;
+    }
+
+    /** Waits for the pattern in the output, and returns its last group. */
+    static String awaitOutput(ServerProcess process, String regex) {
+        Pattern pattern = Pattern.compile(regex);
+        await().atMost(PATIENCE)
+                .pollInterval(Duration.ofMillis(10))
+                .until(() ->
+                        !process.isAlive() || pattern.matcher(process.log()).find());
+        Matcher found = pattern.matcher(process.log());
+        assertThat(found.find()).as("%s in: %s", regex, process.log()).isTrue();
+        return found.group(found.groupCount());
+    }
+
+    static void awaitExit(ServerProcess process) {
+        await().atMost(PATIENCE)
+                .untilAsserted(
+                        () -> assertThat(process.isAlive()).as(process.log()).isFalse());
+        assertThat(process.log()).doesNotContain("error:", "Exception");
+    }
+
+    List<String> column(String sql) throws IOException, SQLException {
+        try (Stream<Path> files = Files.list(data)) {
+            Path file = files.filter(f -> f.getFileName().toString().matches("data-\\w+\\.db"))
+                    .findFirst()
+                    .orElseThrow();
+            return new Database(file, "unused (x)").execute(List.of(), sql);
+        }
+    }
+}
