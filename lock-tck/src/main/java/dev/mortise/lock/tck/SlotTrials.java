@@ -20,26 +20,25 @@ final class SlotTrials {
     private SlotTrials() {}
 
     static int oncePerSlot(Calls calls) throws Exception {
-        List<Lossy> backends =
-                Stream.generate(() -> new Lossy(calls.connect())).limit(4).toList();
-        List<LockClient> clients = backends.stream()
-                .map(backend -> calls.client(backend, calls.longLease()))
+        Parallel.run(List.of(() -> schedule(calls, false), () -> schedule(calls, true)));
+        return 2 * SLOTS;
+    }
+
+    private static void schedule(Calls calls, boolean lossy) throws Exception {
+        List<LockClient> clients = Stream.generate(calls::connect)
+                .limit(4)
+                .map(backend -> calls.client(lossy ? new Lossy(backend) : backend, calls.longLease()))
                 .toList();
         String name = calls.trial().newName();
         Instant first = Instant.now().minus(Duration.ofHours(1));
-        for (int slot = 0; slot < SLOTS; slot++) {
-            int runs = fire(clients, name, first.plusSeconds(slot), false);
-            require(runs == 1, "slot " + (slot + 1) + " ran " + runs + " times without faults");
-        }
-        backends.forEach(backend -> backend.losing = true);
+        String how = lossy ? " with lost responses" : " without faults";
         int ran = 0;
         for (int slot = 0; slot < SLOTS; slot++) {
-            int runs = fire(clients, name, first.plusSeconds(SLOTS + slot), true);
-            require(runs <= 1, "slot " + (slot + 1) + " ran " + runs + " times with lost responses");
+            int runs = fire(clients, name, first.plusSeconds(slot), lossy);
+            require(runs == 1 || (lossy && runs == 0), "slot " + (slot + 1) + " ran " + runs + " times" + how);
             ran += runs;
         }
-        require(ran > SLOTS / 2, "only " + ran + " of " + SLOTS + " slots ran with lost responses");
-        return 2 * SLOTS;
+        require(ran > SLOTS / 2, "only " + ran + " of " + SLOTS + " slots ran" + how);
     }
 
     /** All clients try the slot at once, and one tries again when the lock is free. Returns how often it ran. */
@@ -62,7 +61,6 @@ final class SlotTrials {
     /** Discards every third response to a write of a mark. Rule 9.4 loses responses on the real connection. */
     private static final class Lossy extends ForwardingBackend {
         private final AtomicInteger writes = new AtomicInteger();
-        volatile boolean losing;
 
         Lossy(LockBackend backend) {
             super(backend);
@@ -71,7 +69,7 @@ final class SlotTrials {
         @Override
         public OptionalLong advance(Claim by, long from, long to) {
             OptionalLong answer = super.advance(by, from, to);
-            if (losing && from >= 0 && writes.incrementAndGet() % 3 == 0) {
+            if (from >= 0 && writes.incrementAndGet() % 3 == 0) {
                 throw LockStoreException.transientFailure("the kit", "discarded a response", "retry", true, null);
             }
             return answer;
