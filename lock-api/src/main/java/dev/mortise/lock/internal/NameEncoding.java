@@ -1,7 +1,9 @@
 package dev.mortise.lock.internal;
 
+import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
+import java.util.Optional;
 
 /** Encodes lock names as printable ASCII without collisions. The output is part of every stored format. */
 public final class NameEncoding {
@@ -24,5 +26,15 @@ public final class NameEncoding {
             }
         }
         return out.toString();
+    }
+
+    /** Reverses {@link #encode}. Empty for empty or malformed text, such as a part of another program's key. */
+    public static Optional<String> decode(String encoded) {
+        try {
+            return Optional.of(URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.UTF_8))
+                    .filter(name -> !name.isEmpty());
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
     }
 }

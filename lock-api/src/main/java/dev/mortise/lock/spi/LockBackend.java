@@ -176,7 +176,8 @@ public interface LockBackend extends AutoCloseable {
 
     /**
      * The held locks whose names start with {@code prefix}, by name and in any order. For people and logs: it is not a
-     * snapshot. If fewer than {@code limit} are returned, they include every such lock that was held throughout the call.
+     * snapshot. If fewer than {@code limit} are returned, they include every such lock that was held throughout the call,
+     * unless servers fail or data moves between them meanwhile.
      * Waiters, marks and ended claims are never included.
      *
      * <p>Only called where {@link Guarantees#lists()}. The call timeout applies to each request, not to the whole call.

@@ -2,8 +2,6 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.internal.StoreFailure;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
@@ -109,12 +107,7 @@ final class StoredLayout {
     static Optional<String> name(String prefix, String key) {
         String rest = claimKey(key).substring(prefix.length() + 2);
         String encoded = rest.substring(0, Math.max(0, rest.indexOf('/')));
-        try {
-            String name = URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.UTF_8);
-            return name.isEmpty() || !encode(name).equals(encoded) ? Optional.empty() : Optional.of(name);
-        } catch (IllegalArgumentException e) {
-            return Optional.empty();
-        }
+        return NameEncoding.decode(encoded).filter(name -> encode(name).equals(encoded));
     }
 
     String of(String owner) {

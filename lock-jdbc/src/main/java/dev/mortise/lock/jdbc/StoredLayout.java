@@ -1,8 +1,6 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.internal.NameEncoding;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -31,7 +29,7 @@ final class StoredLayout {
     }
 
     static String decode(String encoded) {
-        return URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.UTF_8);
+        return NameEncoding.decode(encoded).orElse(encoded);
     }
 
     /** The name of the row that has this name's mark. No encoded name contains a space. */

@@ -1,8 +1,6 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.NameEncoding;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import redis.clients.jedis.util.JedisClusterCRC16;
@@ -61,14 +59,8 @@ final class StoredLayout {
 
     /** The name of a key that matches {@link #lockPattern}; empty if it is another kind of key. */
     static Optional<String> nameOfLock(String prefix, String key) {
-        try {
-            String name = URLDecoder.decode(
-                    key.substring(key.indexOf('{') + 1, key.lastIndexOf('}')).replace("+", "%2B"),
-                    StandardCharsets.UTF_8);
-            return !name.isEmpty() && of(prefix, name).lock().equals(key) ? Optional.of(name) : Optional.empty();
-        } catch (IllegalArgumentException e) {
-            return Optional.empty();
-        }
+        return NameEncoding.decode(key.substring(key.indexOf('{') + 1, key.lastIndexOf('}')))
+                .filter(name -> of(prefix, name).lock().equals(key));
     }
 
     /** {@code format:value:owner}; never expires. */

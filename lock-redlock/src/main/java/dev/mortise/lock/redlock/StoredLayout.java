@@ -2,8 +2,6 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.redlock.Node.Terms;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -36,13 +34,8 @@ final class StoredLayout {
 
     /** The name of a key that matches {@link #lockPattern}; empty if no name has this key. */
     static Optional<String> nameOfLock(String key) {
-        try {
-            String name =
-                    URLDecoder.decode(key.substring(lock("").length()).replace("+", "%2B"), StandardCharsets.UTF_8);
-            return !name.isEmpty() && lock(name).equals(key) ? Optional.of(name) : Optional.empty();
-        } catch (IllegalArgumentException e) {
-            return Optional.empty();
-        }
+        return NameEncoding.decode(key.substring(lock("").length()))
+                .filter(name -> lock(name).equals(key));
     }
 
     static String encode(String name) {

@@ -1,8 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.NameEncoding;
-import java.net.URLDecoder;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -45,12 +43,7 @@ final class StoredLayout {
 
     /** The lock that a child of the root stands for; empty for a mark or a foreign node. */
     static Optional<String> nameOfContainer(String node) {
-        try {
-            String name = URLDecoder.decode(node.replace("+", "%2B"), StandardCharsets.UTF_8);
-            return !name.isEmpty() && encode(name).equals(node) ? Optional.of(name) : Optional.empty();
-        } catch (IllegalArgumentException e) {
-            return Optional.empty();
-        }
+        return NameEncoding.decode(node).filter(name -> encode(name).equals(node));
     }
 
     /** What the server adds the number to. */
