@@ -241,6 +241,11 @@ public final class DistributedLock {
         return recipes.marks().get(name);
     }
 
+    /** Raises the mark, so that the job is skipped for at least this long from now. Call it while holding the lock. */
+    public void skipFor(Duration time) {
+        recipes.marks().skipFor(name, time);
+    }
+
     /** Forgets the mark, so that any slot can run again. After a {@link LockStoreException}, check {@link #mark()}. */
     public void resetMark() {
         recipes.marks().reset(name);

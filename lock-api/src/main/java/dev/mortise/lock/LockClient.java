@@ -180,7 +180,8 @@ public final class LockClient implements AutoCloseable {
      * ticket with a deadline has no holder, so its lock is freed at once.
      *
      * @param owner the {@link Holder#owner()} to remove; a later holder is left alone
-     * @return the time within which the lock is free, or empty if that owner does not hold it
+     * @return the time within which the lock is free, or empty if that owner does not hold it. A {@linkplain
+     *     Guarantees#quarantines() quarantine} that only a later acquire starts is not included
      * @throws IllegalStateException if the store has no hand-over; the message names the process to stop
      * @throws LockStoreException if the store did not respond; the lock may have been revoked
      */

@@ -92,7 +92,7 @@ public final class LockEvent {
         return remaining;
     }
 
-    /** What the store threw: for UNCERTAIN, UNRELEASED, and WAITED after a failure. */
+    /** What the store threw: for UNCERTAIN, UNRELEASED, WAITED after a failure, and an ATTEMPT that retries one. */
     public Optional<Throwable> cause() {
         return Optional.ofNullable(cause);
     }

@@ -153,6 +153,12 @@ final class Marks {
         return mark <= RESET ? Optional.empty() : Optional.of(Instant.ofEpochMilli(mark));
     }
 
+    void skipFor(String name, Duration time) {
+        long until = wallMillis() + millis(time);
+        requireSupported(name);
+        OptionalLong unused = backend.advance(newClaim(name), until - 1, until);
+    }
+
     void reset(String name) {
         requireSupported(name);
         OptionalLong unused = backend.advance(newClaim(name), Long.MAX_VALUE, RESET);

@@ -167,9 +167,10 @@ final class Waiters {
     private void ask(Waiter waiter) {
         Duration left = waiter.left(context.now());
         Claim claim = begin(waiter, left);
-        context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+        Throwable retried = outages.lastFailure(waiter.name());
+        context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.inLine() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
-        Duration patience = outages.lastFailure(waiter.name()) == null ? left : Duration.ZERO;
+        Duration patience = retried == null ? left : Duration.ZERO;
         waiter.send(claim, patience, (attempt, error) -> answered(waiter, claim, attempt, error));
     }
 

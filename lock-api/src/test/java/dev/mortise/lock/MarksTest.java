@@ -85,6 +85,13 @@ class MarksTest {
     }
 
     @Test
+    void skipForRaisesTheMarkAndNeverLowersIt() {
+        job.skipFor(Duration.ofSeconds(9));
+        job.skipFor(Duration.ofSeconds(2));
+        assertThat(job.mark()).contains(slot.plusSeconds(9));
+    }
+
+    @Test
     void aMarkFarAheadIsReportedUntilItIsReset() throws Exception {
         assertThat(job.tryRunOnce(slot.plus(Duration.ofDays(2)), lease -> {})).isTrue();
         assertThatThrownBy(() -> job.tryAcquireOnce(slot))

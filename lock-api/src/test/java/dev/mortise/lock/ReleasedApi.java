@@ -17,6 +17,9 @@ final class ReleasedApi {
     private ReleasedApi() {}
 
     static void assertKept(Path module, List<String> current) throws IOException {
+        if (module.getParent().endsWith("integrations")) {
+            return; // These modules have had no release yet.
+        }
         assertThat(breaks(Files.readAllLines(module.resolve("released-api.txt")), current))
                 .as("changes to %s that break programs written against the release", module.getFileName())
                 .isEmpty();

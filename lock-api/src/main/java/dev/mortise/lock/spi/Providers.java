@@ -12,6 +12,7 @@ import java.util.ServiceLoader;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 
 /** The stores on the class path or module path. A provider that fails to load is named, and does not hide the others. */
 public final class Providers {
@@ -101,10 +102,18 @@ public final class Providers {
         if (provider == null) {
             throw new IllegalArgumentException("no store for the scheme " + Claim.printable(scheme) + "; found: "
                     + (byScheme.isEmpty() ? "none" : String.join(", ", byScheme.keySet()))
-                    + "; add the module that serves it, such as dev.mortise:lock-jdbc for jdbc:sqlite and jdbc:postgresql"
+                    + "; add the module that serves it, such as " + moduleHint(scheme)
                     + (failed.isEmpty() ? "" : "; failed to load: " + String.join("; ", failed)));
         }
         return provider;
+    }
+
+    private static String moduleHint(String scheme) {
+        return Stream.of("redis", "redlock", "etcd", "zookeeper")
+                .filter(scheme::startsWith)
+                .map(store -> "dev.mortise:lock-" + store)
+                .findFirst()
+                .orElse("dev.mortise:lock-jdbc for jdbc:sqlite and jdbc:postgresql");
     }
 
     /**
