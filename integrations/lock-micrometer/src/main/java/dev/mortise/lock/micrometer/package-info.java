@@ -1,0 +1,5 @@
+/** Micrometer meters for a lock client. */
+@NullMarked
+package dev.mortise.lock.micrometer;
+
+import org.jspecify.annotations.NullMarked;

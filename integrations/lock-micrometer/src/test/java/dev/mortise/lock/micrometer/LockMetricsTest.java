@@ -1,0 +1,116 @@
+package dev.mortise.lock.micrometer;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.VirtualTime;
+import dev.mortise.lock.spi.LockBackend;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+class LockMetricsTest {
+    private final VirtualTime time = new VirtualTime();
+    private final InMemoryBackend store = new InMemoryBackend(time);
+    private final MeterRegistry registry = new SimpleMeterRegistry();
+    private boolean down;
+    private int failures;
+
+    private LockClient client(LockMetrics metrics) {
+        metrics.bindTo(registry);
+        LockBackend failing = (LockBackend) Proxy.newProxyInstance(
+                getClass().getClassLoader(), new Class<?>[] {LockBackend.class}, (proxy, method, arguments) -> {
+                    if (down) {
+                        failures++;
+                        throw LockStoreException.transientFailure("memory", "no response", "retry", false, null);
+                    }
+                    return method.invoke(store, arguments);
+                });
+        return LockClient.builder(failing).time(time).listener(metrics).build();
+    }
+
+    private double count(String name) {
+        time.advance(Duration.ZERO);
+        return registry.get(name).counter().count();
+    }
+
+    private double held() {
+        time.advance(Duration.ZERO);
+        return registry.get("mortise.lock.held").gauge().value();
+    }
+
+    private double waited(String outcome) {
+        time.advance(Duration.ZERO);
+        return registry.get("mortise.lock.wait").tag("outcome", outcome).timer().totalTime(TimeUnit.SECONDS);
+    }
+
+    @Test
+    void waitsAndHoldsAreTimedWithoutLockNames() throws Exception {
+        LockClient locks = client(new LockMetrics());
+        assertThat(count("mortise.lock.losses")).isZero();
+        Lease first = locks.lock("order-17").acquire();
+        assertThat(held()).isEqualTo(1);
+        assertThat(locks.lock("order-17").tryAcquire(Duration.ofSeconds(2))).isEmpty();
+        time.schedule(Duration.ofSeconds(3), first::close);
+        locks.lock("order-17").run(lease -> time.advance(Duration.ofSeconds(4)));
+
+        assertThat(waited("busy")).isEqualTo(2);
+        assertThat(waited("acquired")).isEqualTo(3);
+        assertThat(registry.get("mortise.lock.hold").timer().totalTime(TimeUnit.SECONDS))
+                .isEqualTo(5 + 4);
+        assertThat(held()).isZero();
+        assertThat(registry.getMeters())
+                .noneMatch(meter -> meter.getId().toString().contains("order"));
+    }
+
+    @Test
+    void anOutageCountsFailedRenewalsALossAndEachStoreError() throws Exception {
+        try (Lease lease = client(new LockMetrics()).lock("a").acquire()) {
+            down = true;
+            time.advance(Duration.ofMinutes(2));
+            assertThat(count("mortise.lock.renewal.failures")).isGreaterThan(1);
+            assertThat(count("mortise.lock.losses")).isEqualTo(1);
+            assertThat(count("mortise.store.errors")).isEqualTo(failures);
+            assertThat(registry.get("mortise.lock.hold").timer().count()).isEqualTo(1);
+            assertThat(held()).isZero();
+        }
+    }
+
+    @Test
+    void errorsThatAWaitRetriesAreCounted() throws Exception {
+        LockClient locks = client(new LockMetrics());
+        down = true;
+        assertThatThrownBy(() -> locks.lock("a").tryAcquire(Duration.ofSeconds(1)))
+                .isInstanceOf(LockStoreException.class);
+        time.schedule(Duration.ofSeconds(5), () -> down = false);
+        Lease lease = locks.lock("a").acquire();
+        assertThat(count("mortise.store.errors")).isEqualTo(failures).isGreaterThan(4);
+        assertThat(waited("error")).isEqualTo(1);
+
+        down = true;
+        lease.close();
+        assertThat(held()).as("after a release without a response").isZero();
+    }
+
+    @Test
+    void namesBecomeTagsOnRequest() throws Exception {
+        LockClient locks =
+                client(new LockMetrics(Tags.of("store", "memory"), name -> Tags.of("kind", name.split(":", -1)[0])));
+        locks.lock("order:1").run(lease -> {});
+        locks.lock("order:2").run(lease -> {});
+        time.advance(Duration.ZERO);
+        assertThat(registry.get("mortise.lock.hold")
+                        .tags("store", "memory", "kind", "order")
+                        .timer()
+                        .count())
+                .isEqualTo(2);
+    }
+}
