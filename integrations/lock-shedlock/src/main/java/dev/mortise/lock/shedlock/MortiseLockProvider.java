@@ -1,0 +1,55 @@
+package dev.mortise.lock.shedlock;
+
+import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockException;
+import dev.mortise.lock.internal.Threads;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+
+/**
+ * A ShedLock provider on any store of Mortise. For any thread. It does not close the client.
+ *
+ * <p>{@code lockAtLeastFor} is the name's {@linkplain DistributedLock#mark() mark}, which outlasts the process. The lock
+ * itself is a renewed lease that is released after {@code lockAtMostFor}. So a holder that crashes, or cannot reach the
+ * store, loses it after one lease of the client, which may be earlier or later than {@code lockAtMostFor}.
+ *
+ * <p>Instances that use another provider are not excluded, so switch all of them together.
+ */
+public final class MortiseLockProvider implements ExtensibleLockProvider {
+    private final LockClient client;
+    private final ScheduledThreadPoolExecutor timer =
+            new ScheduledThreadPoolExecutor(2, Threads.factory("mortise-shedlock"));
+
+    /** @throws IllegalArgumentException if the client's store keeps no marks */
+    public MortiseLockProvider(LockClient client) {
+        this.client = Objects.requireNonNull(client, "client");
+        if (!client.guarantees().marks()) {
+            throw new IllegalArgumentException(
+                    client + " have no marks, which lockAtLeastFor needs; use one of Mortise's own stores");
+        }
+        timer.setRemoveOnCancelPolicy(true);
+        timer.setKeepAliveTime(10, TimeUnit.SECONDS);
+        timer.allowCoreThreadTimeOut(true);
+    }
+
+    /** Returns empty if the thread is interrupted, and preserves the interrupt. */
+    @Override
+    public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        DistributedLock lock = client.lock(configuration.getName());
+        try {
+            return lock.tryAcquireAtMostEvery(configuration.getLockAtLeastFor())
+                    .map(lease -> LeaseLock.start(configuration, lock, lease, timer));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Optional.empty();
+        } catch (LockException e) {
+            throw LeaseLock.translate(e);
+        }
+    }
+}

@@ -1,0 +1,5 @@
+/** Mortise as the store of ShedLock. */
+@NullMarked
+package dev.mortise.lock.shedlock;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,40 @@
+package dev.mortise.lock.spring.integration;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.LockKeys;
+import java.util.Objects;
+import org.springframework.integration.support.locks.LockRegistry;
+
+/**
+ * A Spring Integration registry on any store of Mortise. For any thread. It caches nothing, and does not close the client.
+ *
+ * <p>Its locks are {@link ThreadLock}s: reentrant, renewed while they are held, and with a fencing token. Instances that
+ * use another registry are not excluded, so switch all of them together.
+ */
+public final class MortiseLockRegistry implements LockRegistry {
+    private final LockClient client;
+    private final String prefix;
+
+    /** A registry whose keys are the lock names. */
+    public MortiseLockRegistry(LockClient client) {
+        this(client, "");
+    }
+
+    /** A registry whose lock names are this prefix followed by the key. */
+    public MortiseLockRegistry(LockClient client, String prefix) {
+        this.client = Objects.requireNonNull(client, "client");
+        this.prefix = Objects.requireNonNull(prefix, "prefix");
+    }
+
+    /**
+     * Does no I/O.
+     *
+     * @param key text, a number, a UUID, an enum constant, a boolean or a {@code java.time} value
+     * @throws IllegalArgumentException for another type, whose text might differ between processes
+     */
+    @Override
+    public ThreadLock obtain(Object key) {
+        return client.lock(prefix + LockKeys.text(key)).asLock();
+    }
+}

@@ -1,0 +1,80 @@
+package dev.mortise.lock.spring.integration;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.LockClient;
+import java.math.BigDecimal;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import org.springframework.integration.support.locks.LockRegistry;
+
+class MortiseLockRegistryTest {
+    private final InMemoryBackend store = new InMemoryBackend();
+    private final LockClient first =
+            LockClient.builder(store).lease(Duration.ofSeconds(2)).build();
+    private final LockClient second =
+            LockClient.builder(store).lease(Duration.ofSeconds(2)).build();
+
+    @AfterEach
+    void close() {
+        first.close();
+        second.close();
+    }
+
+    @Test
+    void equalKeysShareOneReentrantLock() throws Exception {
+        LockRegistry registry = new MortiseLockRegistry(first, "orders/");
+        registry.executeLocked(17, () -> {
+            registry.executeLocked(
+                    new BigDecimal("17.00"),
+                    () -> assertThat(store.holders("", 9)).containsOnlyKeys("orders/17"));
+            assertThat(new MortiseLockRegistry(second, "orders/").obtain("17").tryLock())
+                    .isFalse();
+        });
+        assertThat(store.holders("", 9)).isEmpty();
+    }
+
+    @Test
+    void aKeyWithoutAStableTextIsRefused() {
+        assertThatThrownBy(() -> new MortiseLockRegistry(first).obtain(new Object()))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining("use the object's id");
+    }
+
+    private static LockRegistryLeaderInitiator start(LockClient client, List<String> events) {
+        LockRegistryLeaderInitiator initiator = new LockRegistryLeaderInitiator(new MortiseLockRegistry(client));
+        initiator.setApplicationEventPublisher(
+                event -> events.add(event.getClass().getSimpleName()));
+        initiator.setHeartBeatMillis(50);
+        initiator.setBusyWaitMillis(200);
+        initiator.start();
+        return initiator;
+    }
+
+    @Test
+    void aLeaderThatLosesItsLeaseStepsDownAndCanLeadAgain() {
+        List<String> events = new CopyOnWriteArrayList<>();
+        LockRegistryLeaderInitiator leader = start(first, events);
+        await().until(() -> leader.getContext().isLeader());
+        LockRegistryLeaderInitiator follower = start(second, new CopyOnWriteArrayList<>());
+        try {
+            store.evict("leader");
+            await().until(() ->
+                    follower.getContext().isLeader() && !leader.getContext().isLeader());
+            follower.stop();
+            await().untilAsserted(
+                            () -> assertThat(events).startsWith("OnGrantedEvent", "OnRevokedEvent", "OnGrantedEvent"));
+            assertThat(leader.getContext().isLeader()).isTrue();
+        } finally {
+            follower.stop();
+            leader.stop();
+        }
+    }
+}
