@@ -31,6 +31,12 @@
     <module>examples/hazelcast</module>
     <module>lock-cli</module>
     <module>examples/programs</module>
+    <module>integrations/lock-micrometer</module>
+    <module>integrations/lock-shedlock</module>
+    <module>integrations/lock-spring-integration</module>
+    <module>integrations/lock-spring-boot-starter</module>
+    <module>integrations/acceptance</module>
+    <module>examples/spring-boot</module>
     <module>lock-bench</module>
   </modules>
 
@@ -55,6 +61,14 @@
     <junit.version>5.13.4</junit.version>
     <!-- The Netty line of Spring Boot 3, for tests. -->
     <netty41.version>4.1.133.Final</netty41.version>
+
+    <!-- The integrations are compiled against Boot 3.5 and its libraries. The thorough tier also runs them under Boot 4. -->
+    <spring-boot.version>3.5.16</spring-boot.version>
+    <spring-boot4.version>4.2.0</spring-boot4.version>
+    <spring.version>6.2.19</spring.version>
+    <spring-integration.version>6.5.10</spring-integration.version>
+    <micrometer.version>1.15.12</micrometer.version>
+    <shedlock.version>7.9.0</shedlock.version>
 
     <!-- What JDK 17 does not know and would refuse to switch off. -->
     <lint.since-21/>
