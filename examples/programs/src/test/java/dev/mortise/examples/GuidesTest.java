@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Every Java block in the guides is code that this module compiles. The tests here are those without a program. */
+/** Every Java block in the guides is code that the build compiles. The tests here are those without a program. */
 class GuidesTest {
     private static final Pattern JAVA_BLOCK = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
 
@@ -41,11 +41,13 @@ class GuidesTest {
     @Test
     void theGuidesQuoteCompiledCode() throws IOException {
         StringBuilder sources = new StringBuilder();
-        for (Path source : files("src")) {
+        for (Path source : Stream.concat(files("src").stream(), files("../spring-boot/src").stream())
+                .toList()) {
             sources.append(withoutSpaces(Files.readString(source)));
         }
-        List<Path> guides = files("../../docs/guides");
+        List<Path> guides = new ArrayList<>(files("../../docs/guides"));
         assertThat(guides).isNotEmpty();
+        guides.add(Path.of("../../docs/spring.md"));
         for (Path guide : guides) {
             assertThat(JAVA_BLOCK.matcher(Files.readString(guide)).results().map(block -> block.group(1)))
                     .as(guide.toString())
