@@ -6,314 +6,336 @@ package dev.mortise.lock.tck;
  */
 enum Rule {
     R0_1(
-            "guarantees() MUST give the same answer at every call, and one that makes sense: leases from the shortest to"
-                    + " the longest, and freedWithin(lease) no shorter than the lease.",
-            "Clients decide by it once, when they are built, and refuse what it does not offer.",
+            "guarantees() MUST return the same, consistent declaration on every call: the shortest lease is no"
+                    + " longer than the longest, and freedWithin(lease) is no shorter than the lease.",
+            "A client reads the declaration once, when it is built, and rejects requests that it does not cover.",
             Scope.ALWAYS,
-            "Is it a constant? Is the time that the store takes to notice the end of a lease added in freedWithin?"),
+            "Is the result a constant? Does freedWithin include the time that the store takes to notice an expired"
+                    + " lease?"),
     R0_2(
-            "What outlivesClient says MUST be true: where it is declared, a claim lives on when its client is closed, until"
-                    + " its lease ends; where it is not, adopt is refused with IllegalStateException.",
-            "A hand-over needs leases that outlive their client. Declared too much, a ticket is worth nothing; too"
-                    + " little, users of the store go without.",
+            "outlivesClient MUST be accurate: if it is declared, a claim stays live after its client closes, until"
+                    + " its lease ends; if not, adopt throws IllegalStateException.",
+            "A hand-over needs leases that outlive their client. A false declaration makes tickets worthless; a"
+                    + " missing one denies users the feature.",
             Scope.ALWAYS,
-            "Does close() release, or end the session that claims live in? Is adopt overridden without the declaration?"),
+            "Does close() release claims, or end the session that holds them? Is adopt overridden without the"
+                    + " declaration?"),
     R0_3(
             "close() MUST be idempotent, and MUST NOT disturb other clients of the store.",
-            "It runs in finally blocks, twice and late.",
+            "Applications call it from finally blocks, sometimes twice or late.",
             Scope.ALWAYS,
-            "Does a second close throw? Does closing one client close what another uses?"),
+            "Does a second close throw? Does closing one client close a resource that another uses?"),
     R0_4(
-            "A store that is well MUST be answered for: \"somebody else holds it\" is an answer, never an exception.",
-            "Callers take an exception for an unknown outcome, which they must undo and report.",
+            "Calls to a healthy store MUST return a result: \"held by another owner\" is a result, never an"
+                    + " exception.",
+            "Callers treat an exception as an unknown outcome, which they must undo and report.",
             Scope.ALWAYS,
-            "Does the driver throw for a lost race (a duplicate key, a serialization failure), and is it passed on?"),
+            "Does the driver throw on a lost race (duplicate key, serialization failure), and does the backend"
+                    + " propagate that?"),
     R1_1(
             "At most one claim of a name MUST be live at a time.",
-            "It is what a lock is for.",
+            "Mutual exclusion is the purpose of a lock.",
             Scope.ALWAYS,
-            "Is the judgement whether the lock is free and the taking of it one atomic step in the store?"),
+            "Are checking that the lock is free and taking it one atomic step in the store?"),
     R1_2(
-            "A lock that nobody can hold MUST be granted to whoever asks.",
-            "A refusal says that somebody else holds it; a refusal without a holder is a lock that is lost to all.",
+            "A lock that cannot have a holder MUST be granted to any caller.",
+            "A refusal means that another owner holds the lock. A refusal without a holder makes the lock"
+                    + " unavailable to everyone.",
             Scope.ALWAYS,
-            "What does acquire take for a holder? Is a failure (a timeout, a conflict) turned into held?"),
+            "What does acquire treat as a holder? Is a failure (timeout, conflict) reported as held?"),
     R1_3(
-            "Different names MUST be different locks, told apart by case, length and every character.",
-            "Two names folded into one are a deadlock between strangers.",
+            "Different names MUST be different locks, distinguished by case, length and every character.",
+            "Two names that map to one lock can deadlock unrelated callers.",
             Scope.ALWAYS,
-            "Is the key's column long enough, and compared by bytes (collation, padding with spaces)? Are names hashed with"
-                    + " at least 128 bits? Does a call for one name touch the rows of another?"),
+            "Is the key column long enough, and compared as bytes (collation, space padding)? Do name hashes have at"
+                    + " least 128 bits? Does a call for one name touch the rows of another?"),
     R1_4(
             "Every name of 1 to 512 bytes of UTF-8 without unpaired surrogates MUST be usable.",
-            "Users make names from their data.",
+            "Applications build names from their data.",
             Scope.ALWAYS,
-            "Which characters are special to the store or its query language? Is the encoded name longer than a key may"
-                    + " be?"),
+            "Which characters are special to the store or its query language? Does the encoded name exceed the"
+                    + " maximum key length?"),
     R1_5(
-            "Acquire sent again for an owner whose claim is live MUST be granted with the same token.",
-            "An answer that was lost is asked for again; a second token would turn the holder's own writes away.",
+            "A repeated acquire for an owner whose claim is live MUST be granted with the same token.",
+            "A request is retried when its response is lost. A second token would make the resource reject the"
+                    + " holder's own writes.",
             Scope.ALWAYS,
-            "Is the owner compared before the lock is called held? Is the token only raised for a new owner?"),
+            "Is the owner compared before the lock is reported as held? Is the token incremented only for a new"
+                    + " owner?"),
     R2_1(
             "release MUST end only the claim of its own owner.",
-            "A late clean-up would otherwise free the lock of whoever holds it now.",
+            "A late cleanup would otherwise free the current holder's lock.",
             Scope.ALWAYS,
-            "Is the owner in the condition of the delete or the update, in the same atomic step?"),
+            "Does the delete or update check the owner, in the same atomic step?"),
     R2_2(
-            "renew MUST neither report live nor lengthen a claim for an owner that does not hold it.",
-            "A holder that was replaced would go on to count on its lease, or keep another's alive.",
+            "renew MUST NOT extend a claim, or report it as live, for an owner that does not hold it.",
+            "A replaced holder would keep relying on its lease, or keep another owner's lease alive.",
             Scope.ALWAYS,
-            "Is the owner in the condition of the renewal?"),
+            "Does the renewal check the owner?"),
     R2_3(
-            "renew of a grant MUST come back as ended once a later grant of the name was given.",
-            "It is how a holder learns that it was replaced.",
+            "renew MUST report a grant as ended once a later grant of the name has been issued.",
+            "This is how a holder learns that it was replaced.",
             Scope.ALWAYS,
-            "Does renew answer live for whatever exists under the name?"),
+            "Does renew report live whenever any claim exists under the name?"),
     R2_4(
-            "After release has answered, the lock MUST be free.",
-            "The next in line is told at that moment.",
+            "After release returns, the lock MUST be free.",
+            "The next waiter is notified at that moment.",
             Scope.ALWAYS,
-            "Is the answer given before the store has done it? Is something left that acquire takes for a holder?"),
+            "Does release return before the store has applied it? Does it leave something that acquire treats as a"
+                    + " holder?"),
     R2_5(
-            "release MUST be idempotent, and MUST answer true only if this call ended a live grant.",
-            "It is repeated until acknowledged; and false is how a holder learns that its lease had been lost.",
+            "release MUST be idempotent, and MUST return true only if this call ended a live grant.",
+            "A release is retried until it is acknowledged. A result of false tells the holder that its lease was"
+                    + " lost.",
             Scope.ALWAYS,
-            "Is the number of rows or keys that were changed looked at? Is an ended lease taken for live?"),
+            "Is the number of changed rows or keys checked? Is an expired lease treated as live?"),
     R2_6(
             "A claim that has ended (released, expired, evicted) MUST NOT be revived by renew.",
-            "Its holder has been told of the loss, and somebody else may have come and gone.",
+            "The holder has been notified of the loss, and another owner may have acquired and released the lock"
+                    + " since.",
             Scope.ALWAYS,
-            "Does renew write where there is nothing (an upsert, a SET without XX)? Does it look at the end of the lease?"),
+            "Does renew create a missing record (an upsert, a SET without XX)? Does it check the expiry time?"),
     R3_1(
-            "A claim that is neither renewed nor released MUST end by itself within freedWithin(lease).",
-            "Holders die. Where quarantines is declared, the lock may then stay closed for that long again, from the first acquire that finds the claim.",
+            "A claim that is neither renewed nor released MUST expire within freedWithin(lease).",
+            "Holders crash. If quarantines is declared, the lock may then stay unavailable for that long again, from"
+                    + " the first acquire that finds the claim.",
             Scope.ALWAYS,
-            "Is there an end at all? Does freedWithin declare the store's lag?"),
+            "Does the claim have an expiry? Does freedWithin include the store's lag?"),
     R3_2(
-            "A claim MUST NOT end before its lease, counted from since.",
-            "The holder counts on it, and so does what it protects.",
+            "A claim MUST NOT end before its lease has elapsed, counted from since.",
+            "The holder and the protected resource rely on the full lease.",
             Scope.ALWAYS,
-            "Units, rounding (up, never down), clocks of two machines compared? Is the lease that was granted the one that"
-                    + " the store keeps?"),
+            "Are the units right? Is the lease rounded up, never down? Are the clocks of two machines compared? Does"
+                    + " the store keep the lease that was granted?"),
     R3_3(
-            "since MUST be a reading taken before the send of the request that started or restarted the lease.",
-            "Read when the answer arrives, it promises more than the store keeps by the time the answer took.",
+            "since MUST be a clock reading taken before sending the request that started or restarted the lease.",
+            "A reading taken when the response arrives overstates the lease by the response's latency.",
             Scope.FAULTS,
-            "Where is nanoTime() called? For renewals too?"),
+            "Where is nanoTime() called, in acquire and in renew?"),
     R3_4(
-            "A claim MUST end although another claim of the same client is renewed.",
-            "Where claims share a session or a lease, one proof of life would keep all of them alive.",
+            "A claim MUST expire even while another claim of the same client is renewed.",
+            "If claims share a session or a store lease, one keep-alive would keep all of them live.",
             Scope.ALWAYS,
-            "Is there an end for each claim, moved only by renew of that very claim?"),
+            "Does each claim have its own expiry, which only a renewal of that claim moves?"),
     R3_5(
-            "A claim of a client that already has others MUST be live for its full lease from its own since.",
-            "Where claims share a carrier that is older, since is the carrier's, or the grant promises too much.",
+            "A claim of a client that already has other claims MUST stay live for its full lease, counted from its"
+                    + " own since.",
+            "If a claim shares an older session or store lease, its since has to be that of the shared one."
+                    + " Otherwise the grant overstates the lease.",
             Scope.ALWAYS,
-            "Is since that of the request that last started the carrier's lease?"),
+            "Is since taken from the request that last started the shared session's or store lease's timeout?"),
     R3_6(
-            "In a renewal of several grants each MUST be judged by itself.",
-            "One lost lease must not cost the others theirs.",
+            "In a batch renewal, each grant MUST be evaluated independently.",
+            "One lost lease must not end the others.",
             Scope.ALWAYS,
-            "Is the batch all or nothing (one condition, one transaction, one count of rows)?"),
+            "Is the batch all-or-nothing (one condition, one transaction, one row count)?"),
     R3_7(
-            "A claim that was renewed MUST be live for a full lease from the new since.",
-            "It is what renewal is for.",
+            "A renewed claim MUST stay live for a full lease, counted from the new since.",
+            "The holder moves its deadline on each renewal.",
             Scope.ALWAYS,
-            "Does renew write? Is it the store's clock that it counts from?"),
+            "Does renew write the new expiry? Does it count from the store's clock?"),
     R3_8(
-            "A request that waits in the store MUST be judged by the time at which it is carried out, not by that at which"
-                    + " it came.",
-            "A lease that has ended during the wait is otherwise revived, given to an heir, or in the way of the next.",
+            "A request that waits in the store MUST be evaluated at the time when it executes, not the time when it"
+                    + " arrived.",
+            "A lease that expired during the wait would otherwise be revived, be adopted, or block the next caller.",
             Scope.HOLD_UP,
-            "Is the clock read after the lock or the row is had? (now() of a transaction, or a time that the client sends,"
-                    + " is older.)"),
+            "Is the clock read after the lock or row is obtained? A transaction's now() and a timestamp sent by the"
+                    + " client are older."),
     R4_1(
-            "With zero patience acquire MUST NOT wait for a release.",
-            "tryAcquire() is asked on paths that cannot wait.",
+            "With zero patience, acquire MUST NOT wait for a release.",
+            "Applications call tryAcquire() on paths that cannot wait.",
             Scope.ALWAYS,
-            "Does zero mean for ever to the driver?"),
+            "Does the driver treat a timeout of zero as unlimited?"),
     R4_2(
-            "acquire MUST come back within its patience and the call timeout.",
-            "A waiter that overstays keeps its caller and everybody behind it.",
+            "acquire MUST return within its patience plus the call timeout.",
+            "An overdue waiter blocks its caller and every waiter queued behind it.",
             Scope.ALWAYS,
-            "Is there one deadline for the whole wait, or one for each step?"),
+            "Does one deadline cover the whole wait, or does each step have its own?"),
     R4_3(
             "A waiter MUST get a lock that becomes free while it waits.",
-            "A wake-up that is lost is a wait until the end of the patience.",
+            "After a lost wake-up, the waiter sleeps until its patience runs out.",
             Scope.ALWAYS,
-            "Is the lock looked at once more after the watch or subscription is in place?"),
+            "Is the lock checked again after the watch or subscription is in place?"),
     R4_4(
-            "A refusal MUST leave nothing of its owner in the store, queued or live.",
-            "What is left takes the lock later, for nobody.",
+            "A refused acquire MUST leave nothing of its owner in the store, queued or live.",
+            "A leftover entry takes the lock later, with no caller to use it.",
             Scope.ALWAYS,
-            "Is the place in the queue removed before held is answered?"),
+            "Is the queue entry removed before acquire returns held?"),
     R4_5(
-            "After an interrupted acquire and its release nothing of its owner MUST be left.",
-            "Interrupts and cancelled futures are ordinary.",
+            "An interrupted acquire followed by its release MUST leave nothing of its owner in the store.",
+            "Interrupts and cancelled futures are routine.",
             Scope.ALWAYS,
-            "Does release end a claim that is still queued? Is an interrupt inside the driver handled?"),
+            "Does release remove a claim that is still queued? Is an interrupt inside the driver handled?"),
     R4_6(
-            "A wait longer than the lease MUST end in a grant that is live.",
-            "A place in a queue is not a grant, and its own lease may have run out while it waited.",
+            "A wait longer than the lease MUST end in a live grant.",
+            "A queue entry is not a grant, and its own lease may expire during the wait.",
             Scope.ALWAYS,
-            "Is the own entry confirmed in the store after the wait, and since taken from that request?"),
+            "Is the waiter's entry confirmed in the store after the wait, and is since taken from that request?"),
     R4_7(
-            "The rest in a refusal MUST NOT be longer than the holder's lease lets the claim live.",
-            "The waiter sleeps that long.",
+            "The remaining time (rest) in a refusal MUST NOT exceed the time for which the holder's lease lets its"
+                    + " claim live.",
+            "The waiter sleeps for that long.",
             Scope.ALWAYS,
-            "Units? The rest of which lease?"),
+            "Are the units right? Is the remaining time that of the holder's lease?"),
     R5_1(
-            "A token MUST be given to one grant of a name only.",
-            "The resource cannot tell two holders with one token apart.",
+            "A token MUST be issued to only one grant of a name.",
+            "The resource cannot distinguish two holders with the same token.",
             Scope.ALWAYS,
-            "Is the token raised in the same atomic step that takes the lock?"),
+            "Is the token incremented in the same atomic step that takes the lock?"),
     R5_2(
-            "A token MUST be larger than those of all grants of the name that were answered before the acquire was sent.",
-            "The resource turns the smaller away, and must not turn away the newer holder.",
+            "A token MUST be larger than the tokens of all grants of the name that were returned before the acquire"
+                    + " was sent.",
+            "The resource rejects the smaller token, and must not reject the newer holder.",
             Scope.ALWAYS,
-            "Is it one counter for a name, or one for a client or an owner? A random number, a clock?"),
+            "Is there one counter per name, or one per client or owner? Is the token a random number or a timestamp?"),
     R5_3(
-            "Holders that follow each other MUST have growing tokens, in the order in which they hold.",
-            "The order at the resource is the order of the tokens.",
+            "Successive holders MUST have increasing tokens, in the order in which they hold the lock.",
+            "The resource orders holders by token.",
             Scope.ALWAYS,
-            "Is the token drawn before the lock is taken?"),
+            "Is the token allocated before the lock is taken?"),
     R5_4(
             "renew MUST keep the token.",
-            "The holder has handed it to the resource already.",
+            "The holder has already passed the token to the resource.",
             Scope.ALWAYS,
-            "Does renew take the way of acquire?"),
+            "Does renew share the code path of acquire?"),
     R5_5(
-            "Tokens MUST go on growing after the lock was free.",
-            "The counter must not go with the lock's record: the last holder's late write has the old token.",
+            "Tokens MUST keep increasing after the lock has been free.",
+            "A late write by the last holder carries the old token, so the counter has to outlive the lock's record.",
             Scope.ALWAYS,
             "Is the counter deleted with the lock, or does it expire with it?"),
     R5_6(
-            "A resource that refuses, at reads and writes, every token smaller than the largest it has seen MUST NOT lose an"
-                    + " update.",
-            "It is what tokens are for.",
+            "A resource that rejects, on reads and writes, every token smaller than the largest it has seen MUST NOT"
+                    + " lose an update.",
+            "This is the purpose of fencing tokens.",
             Scope.ALWAYS,
-            "See 5.1 to 5.5; of your own resource: does it check reads too?"),
+            "See 5.1 to 5.5. If you supply the resource, does it also check reads?"),
     R6_1(
-            "Every event that the backend declares to survive MUST be one that the Store of its test can cause.",
-            "A promise that was never put to the test is a hope.",
+            "Every event that the backend declares it survives MUST be one that the test's Store can cause.",
+            "An untested guarantee cannot be trusted.",
             Scope.ALWAYS,
-            "Which Fault stands for the event? Add it to Faults.possible() and let Faults.begin() do it, or declare less."),
+            "Which Fault represents the event? Add it to Faults.possible() and implement it in Faults.begin(), or"
+                    + " remove the event from the declaration."),
     R6_2(
-            "Two claims of a name MUST NOT be counted on at a time, before, during and after each event of"
+            "Two claims of a name MUST NOT be relied on at the same time before, during or after any event in"
                     + " exclusionSurvives.",
-            "It is what a lock is for, on the day on which it matters.",
+            "Users depend on mutual exclusion through the declared events.",
             Scope.EXCLUSION_SURVIVES,
-            "Is a grant answered before the store would still know it after the event? Does a new server or session grant"
-                    + " what an old one has granted?"),
+            "Is a grant returned before it is durable enough to survive the event? Does a new server or session"
+                    + " grant a lock that an old one has already granted?"),
     R6_3(
-            "Tokens MUST be unique and grow, before, during and after each event of tokensSurvive.",
-            "The resource knows nothing of the store's servers: it compares numbers.",
+            "Tokens MUST be unique and increasing before, during and after every event in tokensSurvive.",
+            "The resource only compares numbers. It knows nothing about the store's servers.",
             Scope.TOKENS_SURVIVE,
-            "Is the token as durable as what is declared when it is handed out? Can what comes back be older than it?"),
+            "Is the token as durable as declared when it is returned? Can the store recover with an older counter?"),
     R6_4(
-            "After an event, when the store is well again, every client MUST be answered, and every lock MUST be had again"
-                    + " within what is declared.",
-            "A lock that stays shut, a waiter that nobody wakes and a client that does not come back are found by people, at"
-                    + " night.",
+            "Once the store has recovered from an event, every client MUST get responses, and every lock MUST be"
+                    + " available again within the declared time.",
+            "A stuck lock, a forgotten waiter or a client that never reconnects needs an operator.",
             Scope.EVENTS,
-            "Does a client make its connection, session and subscription anew? Who ends what was granted before and during"
-                    + " the event? Does a waiter look again after it?"),
+            "Does the client restore its connection, session and subscription? What ends the claims granted before"
+                    + " and during the event? Do waiters check the lock again afterwards?"),
     R6_5(
-            "While a fault lasts, each call MUST end within its patience and the call timeout, by an answer of the store or"
-                    + " by LockStoreException.",
-            "Callers have deadlines of their own, and silence is not an answer.",
+            "During a fault, each call MUST end within its patience plus the call timeout, with a response from the"
+                    + " store or with LockStoreException.",
+            "Callers have their own deadlines, and a missing response is not a result.",
             Scope.EVENTS,
-            "Has every wait in the driver an end? What becomes of the driver's own exceptions, and of a timeout?"),
+            "Does every wait in the driver have a timeout? How are the driver's exceptions and timeouts reported?"),
     R6_6(
-            "An event that is not declared, and can be caused, MUST be seen to break what is not declared, and nothing"
-                    + " else.",
-            "Declared too little, users of the store go without; and what is known to be unsafe is to be seen, once, by"
-                    + " whoever decides to live with it.",
+            "An undeclared event that the test can cause MUST be observed to break the undeclared guarantee, and"
+                    + " nothing else.",
+            "A missing declaration denies users a guarantee. Whoever accepts a known risk should see it demonstrated"
+                    + " once.",
             Scope.EVENTS,
-            "Does the backend survive the event? Then declare it. If it does not: does the fault take away what it should?"),
+            "Does the backend survive the event? If so, declare it. If not, does the injected fault destroy what it"
+                    + " should?"),
     R6_7(
-            "A resource that checks tokens MUST NOT lose an update through any event of tokensSurvive, whatever becomes of"
-                    + " exclusion.",
-            "It is why there are tokens.",
+            "A resource that checks tokens MUST NOT lose an update during any event in tokensSurvive, even if"
+                    + " exclusion fails.",
+            "Tokens protect the resource when exclusion fails.",
             Scope.TOKENS_SURVIVE,
-            "See 6.3; of your own resource: does it check reads too?"),
+            "See 6.3. If you supply the resource, does it also check reads?"),
     R6_8(
-            "A holder MUST be told of its loss by its deadline, whatever befalls the store, and nothing but an answer of the"
-                    + " store may move that.",
-            "It stops then; a renewal that nobody has answered is a promise that nobody keeps.",
+            "A holder MUST be notified of its loss by its deadline, under any store fault, and only a response from"
+                    + " the store may move that deadline.",
+            "The holder stops at its deadline. A renewal without a response guarantees nothing.",
             Scope.EVENTS,
-            "What does renew answer when the store does not? From when is since?"),
+            "What does renew return when the store does not respond? When is since read?"),
     R7_1(
-            "adopt MUST give the lock of a live claim to the heir, with a larger token.",
-            "The former owner's late writes are told from the heir's by it.",
+            "adopt MUST transfer a live claim's lock to the heir, with a larger token.",
+            "The token distinguishes the heir's writes from the former owner's late writes.",
             Scope.OUTLIVES_CLIENT,
-            "Is the token raised in the same step?"),
+            "Is the token incremented in the same step?"),
     R7_2(
-            "adopt asked again by the same heir MUST give the same token.",
-            "Its first answer may have been lost.",
+            "A repeated adopt by the same heir MUST return the same token.",
+            "The first response may have been lost.",
             Scope.OUTLIVES_CLIENT,
-            "Is it looked at first whether the heir is the owner already?"),
+            "Does adopt first check whether the heir is already the owner?"),
     R7_3(
-            "A second heir MUST get empty, and change nothing.",
+            "adopt by a second heir MUST return empty and change nothing.",
             "A ticket can be copied.",
             Scope.OUTLIVES_CLIENT,
-            "Are owner and token of the held grant in the condition?"),
+            "Does adopt check the owner and token of the held grant?"),
     R7_4(
-            "After adopt the former owner's renew and release MUST NOT touch the claim.",
-            "It may not know yet.",
+            "After adopt, the former owner's renew and release MUST NOT affect the claim.",
+            "The former owner may not know of the hand-over yet.",
             Scope.OUTLIVES_CLIENT,
-            "Is the owner replaced, or is the heir written beside it?"),
+            "Does the heir replace the owner, or is it stored in addition?"),
     R7_5(
-            "adopt of a claim that has ended MUST give empty.",
-            "Somebody else may have held the lock since.",
+            "adopt of a claim that has ended MUST return empty.",
+            "Another owner may have held the lock since.",
             Scope.OUTLIVES_CLIENT,
-            "Is the end of the lease in the condition?"),
+            "Does adopt check the expiry time?"),
     R7_6(
-            "release MUST work for an acquire whose answer was lost: nothing of its owner is left.",
-            "Nobody counts on such a claim, and nobody else could end it.",
+            "release MUST work for an acquire whose response was lost, leaving nothing of its owner.",
+            "No caller relies on such a claim, and no other client could release it.",
             Scope.FAULTS,
-            "Is the owner in the store the claim's own, or made in the call? Does release need what acquire answered?"),
+            "Is the stored owner the claim's owner, or one generated inside the call? Does release need the result"
+                    + " of acquire?"),
     R7_7(
-            "A renewal whose answer was lost MUST come back as unknown, or as live by a second answer, and never as ended.",
-            "The claim is live: its holder would stop for nothing. Taken for live without an answer, it would never stop.",
+            "A renewal whose response was lost MUST be reported as unknown, or as live after a second response, and"
+                    + " never as ended.",
+            "The claim is live, so its holder would stop needlessly. If it were reported as live without a response,"
+                    + " the holder would never stop.",
             Scope.FAULTS,
-            "Is a broken connection or a timeout turned into ended? What of the second try of the driver?"),
+            "Is a broken connection or a timeout reported as ended? What happens when the driver retries?"),
     R7_8(
-            "release asked again after its answer was lost MUST leave the lock free, and the claim of the next holder alone.",
-            "It is repeated until acknowledged, and somebody else may hold the lock by then.",
+            "A release retried after a lost response MUST leave the lock free, and leave the next holder's claim"
+                    + " untouched.",
+            "A release is retried until it is acknowledged, and another owner may hold the lock by then.",
             Scope.FAULTS,
-            "Is the owner in the condition each time?"),
+            "Does every attempt check the owner?"),
     R7_9(
-            "adopt asked again after its answer was lost MUST give the same heir the lock, and nothing to the former owner.",
-            "The ticket is used up: nobody else can take over now.",
+            "An adopt retried after a lost response MUST give the lock to the same heir, and nothing to the former"
+                    + " owner.",
+            "The ticket is spent, so no other heir can take over.",
             Scope.ADOPTIONS,
-            "Is it looked at first whether the heir is the owner already?"),
+            "Does adopt first check whether the heir is already the owner?"),
     R7_10(
-            "An acquire that arrives after its release MUST be gone within freedWithin of its lease.",
-            "Nobody counts on such a claim, or knows of it.",
+            "An acquire that arrives after its release MUST leave no claim beyond freedWithin of its lease.",
+            "No caller relies on such a claim or knows of it.",
             Scope.EVENTS,
-            "Is the lease a part of the very request that takes the lock?"),
+            "Does the request that takes the lock also set the lease?"),
     R7_11(
-            "A call that took effect and whose answer was lost MUST NOT say that it had none.",
-            "What has certainly had no effect is not undone.",
+            "A call that took effect and whose response was lost MUST NOT report that it had no effect.",
+            "The client does not undo a call that certainly had no effect.",
             Scope.FAULTS,
-            "Which failures come before the send? All others have mayHaveTakenEffect()."),
+            "Which failures occur before the request is sent? All others need mayHaveTakenEffect()."),
     R7_12(
-            "When connections break, what is sent again by itself MUST NOT be refused for its own first sending, nor bring a"
-                    + " second token, or a grant of more than the store keeps.",
-            "A driver that resends does it behind the backend's back, with a lease that began at the first send.",
+            "When connections break, an automatically resent request MUST NOT be refused because of its own first"
+                    + " attempt, produce a second token, or yield a longer grant than the store keeps.",
+            "A driver resends without the backend's knowledge, and the lease began with the first attempt.",
             Scope.EVENTS,
-            "Does the driver resend by itself? Is since read before the first send? Is the owner the same in both?"),
+            "Does the driver resend automatically? Is since read before the first attempt? Do both attempts use the"
+                    + " same owner?"),
     R7_13(
-            "After a chain of acquires without answers, of leases of different length, the lock MUST be free when the longest"
-                    + " is over, and soon after all were released.",
-            "They come in a row when a network is bad, each with an owner of its own.",
+            "After a series of acquires with lost responses and different leases, the lock MUST be free when the"
+                    + " longest lease ends, and soon after all are released.",
+            "A bad network produces such a series, each attempt with its own owner.",
             Scope.FAULTS,
-            "Does a refused or repeated acquire leave something, or lengthen the lease of another?"),
+            "Does a refused or repeated acquire leave something behind, or extend another owner's lease?"),
     R7_14(
-            "An heir MUST come before all who wait, and of several heirs that come at a time one MUST get the lock.",
-            "The lock is not free in between.",
+            "An heir MUST take precedence over all waiters, and one of several simultaneous heirs MUST get the lock.",
+            "The lock is never free during a hand-over.",
             Scope.OUTLIVES_CLIENT,
             "Is the owner replaced in one atomic step, without a release?"),
 
@@ -364,10 +386,11 @@ enum Rule {
             Scope.MARKS,
             "Are the comparison and the write one atomic step, also for the first write of a mark?"),
     R9_4(
-            "An advance that is retried after a lost response MUST succeed for the owner that set the mark, and for no other.",
+            "An advance that is retried after a lost response MUST succeed for the owner that set the mark, and for"
+                    + " no other.",
             "The slot would otherwise be skipped, or run twice.",
             Scope.MARK_REPLIES,
-            "Is the owner compared before the value? Is a failure turned into an answer?"),
+            "Is the owner compared before the value? Is a failure reported as a result?"),
     R9_5(
             "An interrupted advance MUST return or throw LockStoreException, keep the interrupt status, and allow a retry.",
             "Schedulers interrupt their threads at shutdown.",
@@ -397,12 +420,13 @@ enum Rule {
             "A detached claim MUST stay adoptable for its lease, whether its client closes or keeps working.",
             "The ticket may be adopted in another process, at any time within the lease.",
             Scope.DETACHING,
-            "Does detached or close end the session or lease that carries the claim?"),
+            "Does detached or close end the session or store lease that holds the claim?"),
     R9_11(
             "A detached claim MUST end within freedWithin of its last lease, without a quarantine.",
             "An abandoned checkout must not block the item beyond its deadline.",
             Scope.DETACHING,
-            "Do other claims keep its carrier alive? Does adopt with a shorter lease shorten the claim?"),
+            "Do other claims keep its session or store lease alive? Does adopt with a shorter lease shorten the"
+                    + " claim?"),
     R9_12(
             "A client with 200 detached claims MUST still acquire, renew and release.",
             "A server hands out many more tickets than it has connections.",
@@ -420,69 +444,73 @@ enum Rule {
             "Is Holder.lease() the full lease, not the remainder? Does closing the revoking client end the claim?"),
 
     C1_1(
-            "A lease MUST NOT be counted on by two clients at a time.",
-            "Rule 1.1 as users see it: isHeld() of both.",
+            "A lease MUST NOT be relied on by two clients at the same time.",
+            "This is rule 1.1 as users see it, through isHeld().",
             Scope.CLIENT,
             ""),
     C3_1(
-            "The client MUST count the deadline from a moment before the send, and by the lease that was granted.",
-            "An answer that was under way for long is worth that much less.",
+            "The client MUST compute the deadline from a time before the request was sent, and from the lease that"
+                    + " was granted.",
+            "A slow response leaves that much less of the lease.",
             Scope.CLIENT,
             ""),
     C3_2(
-            "isHeld MUST be false from the deadline on, and a running client's holder MUST be told by then.",
-            "The store may have given the lock away at that moment.",
+            "isHeld MUST be false from the deadline on, and the holder in a running client MUST be notified by then.",
+            "The store may have granted the lock to another owner by then.",
             Scope.CLIENT,
             ""),
-    C3_3("A lease that is over MUST NOT be held again.", "Its holder has stopped.", Scope.CLIENT, ""),
+    C3_3("A lease that has ended MUST NOT become held again.", "Its holder has stopped.", Scope.CLIENT, ""),
     C3_4(
-            "A lease of a client that is well and whose store answers MUST NOT be lost.",
-            "It is renewed in time.",
+            "A lease MUST NOT be lost while its client is healthy and its store responds.",
+            "The client renews it in time.",
             Scope.CLIENT,
             ""),
     C3_5(
-            "A lease that was taken away MUST be lost by its next renewal that is answered.",
-            "What the store says must be heard.",
+            "A lease that was taken away MUST be reported as lost by its next renewal that gets a response.",
+            "The client has to act on the store's response.",
             Scope.CLIENT,
             ""),
     C3_6(
-            "A renewal without an answer MUST neither lengthen a lease nor end it before its deadline.",
-            "It is the third answer, unknown.",
+            "A renewal without a response MUST NOT extend a lease or end it before its deadline.",
+            "Its outcome is unknown: neither live nor ended.",
             Scope.CLIENT,
             ""),
     C4_1(
-            "A wait MUST end within its patience and the call timeout.",
-            "One deadline for the whole wait.",
+            "A wait MUST end within its patience plus the call timeout.",
+            "One deadline covers the whole wait.",
             Scope.CLIENT,
             ""),
     C4_2(
-            "A waiter whose client is well MUST get a lock that is free.",
-            "Nobody in the line is forgotten.",
+            "A waiter in a healthy client MUST get a lock that is free.",
+            "No waiter in the queue is forgotten.",
             Scope.CLIENT,
             ""),
     C5_1(
-            "A lease MUST have a token of its own, larger than those of all leases of its name that were acquired before it was asked for.",
-            "Also where one claim serves several leases in turn: the resource knows tokens, and nothing of claims.",
+            "A lease MUST have its own token, larger than the tokens of all leases of its name that were acquired"
+                    + " before it was requested.",
+            "This includes a claim that serves several leases in turn: the resource sees tokens, not claims.",
             Scope.CLIENT,
             ""),
     C7_1(
-            "An acquire whose outcome is unknown MUST be released, until the store acknowledges it.",
-            "It may have taken effect, for nobody.",
+            "An acquire whose outcome is unknown MUST be released, with retries until the store acknowledges the"
+                    + " release.",
+            "It may have taken the lock, with no caller to use it.",
             Scope.CLIENT,
             ""),
     C7_2(
-            "An acquire that may arrive after its release MUST be released once more a lease later.",
-            "A ghost otherwise stays for a lease after it arrived.",
+            "An acquire that may arrive after its release MUST be released again one lease later.",
+            "The orphaned claim would otherwise stay for a full lease after it arrives.",
             Scope.CLIENT,
             ""),
     C7_3(
-            "Every attempt MUST have an owner of its own, also after an undo.",
-            "The undo of one attempt otherwise ends the next.",
+            "Every attempt MUST have its own owner, including an attempt after an undo.",
+            "Undoing one attempt would otherwise end the next.",
             Scope.CLIENT,
             ""),
     C7_4(
-            "A lease that is released, or lost, MUST be released in the store, unless its claim serves the next in line first.",
-            "The next waits for it.",
+            "A released or lost lease MUST be released in the store, unless its claim first serves the next queued"
+                    + " waiter.",
+            "The next waiter is blocked until then.",
             Scope.CLIENT,
             "");
 

@@ -30,7 +30,7 @@ class SpecTest {
             Map.entry('3', "Leases"),
             Map.entry('4', "Waiting"),
             Map.entry('5', "Tokens"),
-            Map.entry('6', "What befalls the store"),
+            Map.entry('6', "Faults of the store"),
             Map.entry('7', "Unknown outcomes and hand-over"),
             Map.entry('8', "Routine operation"),
             Map.entry('9', "Optional features"),
