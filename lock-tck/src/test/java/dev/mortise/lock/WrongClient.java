@@ -16,24 +16,24 @@ import java.util.function.LongSupplier;
 
 /** Clients that are wrong in one way, each with the rule that must find it. Wrong by what stands at the engine's door. */
 public enum WrongClient {
-    BELIEVES_IN_MORE("C1.1", "counts on half as much again as was granted"),
-    SINCE_FROM_REPLY("C3.1", "counts the deadline from the arrival of the answer"),
-    RENEWED_SINCE_FROM_REPLY("C3.1", "counts the renewed deadline from the arrival of the answer"),
-    NO_DEADLINE("C3.2", "holds until it is told, and does not look at the clock"),
-    NOT_TOLD("C3.2", "tells nobody of a loss"),
+    BELIEVES_IN_MORE("C1.1", "relies on 1.5 times the granted lease"),
+    SINCE_FROM_REPLY("C3.1", "counts the deadline from the arrival of the response"),
+    RENEWED_SINCE_FROM_REPLY("C3.1", "counts the renewed deadline from the arrival of the response"),
+    NO_DEADLINE("C3.2", "holds until it is notified, without checking the clock"),
+    NOT_TOLD("C3.2", "does not notify the holder of a loss"),
     REVIVED("C3.3", "holds again when a renewal is confirmed after the loss"),
     NEVER_RENEWS("C3.4", "does not renew"),
-    ENDED_IS_LIVE("C3.5", "takes ended for live"),
-    FAILURE_IS_LIVE("C3.6", "takes a renewal without an answer for confirmed"),
-    FAILURE_IS_ENDED("C3.6", "takes a renewal without an answer for a loss"),
-    PATIENCE_FOR_EACH_TRY("C4.1", "begins the wait anew after a try"),
-    SLEEPS_ON("C4.2", "sleeps for ever longer between two questions"),
+    ENDED_IS_LIVE("C3.5", "treats an ended claim as live"),
+    FAILURE_IS_LIVE("C3.6", "treats a renewal without a response as confirmed"),
+    FAILURE_IS_ENDED("C3.6", "treats a renewal without a response as a loss"),
+    PATIENCE_FOR_EACH_TRY("C4.1", "restarts the wait's timeout after each attempt"),
+    SLEEPS_ON("C4.2", "sleeps far too long between attempts"),
     TOKEN_OF_THE_CLAIM("C5.1", "gives all leases that a claim serves the token of the claim"),
-    TOKEN_OF_BEFORE("C5.1", "gives every second grant the token of the one before"),
-    NO_UNDO("C7.1", "does not release what it has no answer for"),
-    UNDO_ONCE("C7.2", "does not think of what arrives after its undo"),
+    TOKEN_OF_BEFORE("C5.1", "gives every second grant the previous grant's token"),
+    NO_UNDO("C7.1", "does not release an acquire that got no response"),
+    UNDO_ONCE("C7.2", "ignores an acquire that arrives after its undo"),
     OWNER_OF_CLIENT("C7.3", "has one owner for all its attempts"),
-    OWNER_AGAIN("C7.3", "takes the owner of a failed attempt for the next"),
+    OWNER_AGAIN("C7.3", "reuses the owner of a failed attempt"),
     RELEASE_NOT_SENT("C7.4", "forgets the lock, and does not release it in the store");
 
     public final String rule;
