@@ -28,6 +28,11 @@
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-framework</artifactId>
     </dependency>
+    <!-- Named here, because our dependency management does not reach users: they would get Netty 4.1 and 4.2 mixed. -->
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler</artifactId>
+    </dependency>
     <!-- ZooKeeper asks whether epoll is there, by these classes; without the native part it is not, and need not be. -->
     <dependency>
       <groupId>io.netty</groupId>
