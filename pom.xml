@@ -37,7 +37,6 @@
     <module>integrations/lock-spring-boot-starter</module>
     <module>integrations/acceptance</module>
     <module>examples/spring-boot</module>
-    <module>lock-bench</module>
   </modules>
 
   <properties>
@@ -72,6 +71,12 @@
 
     <!-- What JDK 17 does not know and would refuse to switch off. -->
     <lint.since-21/>
+
+    <!-- A module that is not published needs no Javadoc. -->
+    <maven.deploy.skip>false</maven.deploy.skip>
+    <mortise.skip-javadoc>${maven.deploy.skip}</mortise.skip-javadoc>
+    <!-- Some libraries of the stores do not work as modules. Our named modules turn this off. -->
+    <mortise.javadoc-on-class-path>true</mortise.javadoc-on-class-path>
 
     <skipTests>false</skipTests>
     <!-- Options for the JVM that runs the tests; the profile below adds to them. -->
@@ -551,6 +556,10 @@
           <name>!mortise.quick</name>
         </property>
       </activation>
+      <modules>
+        <!-- It starts its servers with the test jars, which a quick build does not make. -->
+        <module>lock-bench</module>
+      </modules>
       <dependencies>
         <dependency>
           <groupId>org.junit.jupiter</groupId>
@@ -695,6 +704,46 @@
         <mortise.tck.schedules>12</mortise.tck.schedules>
         <mortise.simulation.scale>8</mortise.simulation.scale>
       </properties>
+    </profile>
+    <profile>
+      <!-- What is published. Use it with -Dmortise.quick, under which no test jars are built. -->
+      <id>release</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.4.0</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar-no-fork</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <version>3.12.0</version>
+            <configuration>
+              <skip>${mortise.skip-javadoc}</skip>
+              <doclint>reference</doclint>
+              <detectOfflineLinks>false</detectOfflineLinks>
+              <excludePackageNames>dev.mortise.lock.internal</excludePackageNames>
+              <legacyMode>${mortise.javadoc-on-class-path}</legacyMode>
+              <quiet>true</quiet>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
       <id>lint-since-21</id>

@@ -15,6 +15,7 @@
   <description>The client API (dev.mortise.lock) and the interface for authors of backends (dev.mortise.lock.spi).</description>
 
   <properties>
+    <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
     <!-- Nothing else is built beside it. -->
     <mortise.forks>3</mortise.forks>
   </properties>

@@ -14,6 +14,10 @@
   <name>Mortise: locks in a database</name>
   <description>Locks in a relational database: one table, one row a name.</description>
 
+  <properties>
+    <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

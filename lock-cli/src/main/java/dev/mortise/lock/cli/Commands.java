@@ -12,7 +12,23 @@ import picocli.CommandLine.Model.PositionalParamSpec;
  * parsing. All values are texts here, because picocli's messages about other types show them, secrets too.
  */
 final class Commands {
-    static final String VERBS = "run, status, list, break, mark, stores, tck, prune, init or replace";
+    static final String VERBS = "run, status, list, break, mark, stores, tck, prune, init, replace or completion";
+
+    private static final String REFERENCE = """
+
+            Stores (--store URI, or MORTISE_STORE; the default is an SQLite file of yours):
+              jdbc:sqlite:/var/lib/app/locks.db    redis://cache:6379
+              jdbc:postgresql://db/app             redlock://r1,r2,r3
+              jdbc:mariadb://db/app                etcd://e1,e2,e3
+              jdbc:mysql://db/app                  zookeeper://z1,z2,z3
+
+            Durations: 500ms, 30s, 5m, 1h30m, 2d or PT30S.
+
+            Examples:
+              mortise run deploy --store redis://cache -- ./deploy.sh
+              mortise run backup --wait 5m -- ./backup.sh
+              mortise run report --once-per 55m -q -E 0 -- ./report.sh
+              mortise list --json""".replace("\n", "%n");
 
     private Commands() {}
 
@@ -34,7 +50,14 @@ final class Commands {
                 .addSubcommand("prune", prune())
                 .addSubcommand("init", init())
                 .addSubcommand("replace", replace())
-                .usageMessage(usage("Runs commands under distributed locks. docs/command-line.md is the manual."));
+                .addSubcommand(
+                        "completion",
+                        CommandSpec.create()
+                                .name("completion")
+                                .addOption(help())
+                                .usageMessage(usage("Prints a completion script for bash.")))
+                .usageMessage(usage("Runs commands under distributed locks. docs/command-line.md is the manual.")
+                        .footer(REFERENCE));
     }
 
     private static CommandSpec run() {
@@ -46,7 +69,7 @@ final class Commands {
                 .addOption(passwordFile())
                 .addOption(value(
                         "DURATION",
-                        "How long to wait for the lock; a number means seconds, and 0 tries once. For ever unless given.",
+                        "How long to wait for the lock; a number means seconds, and 0 tries once. Default: no limit.",
                         "-w",
                         "--wait",
                         "--timeout"))
@@ -63,7 +86,9 @@ final class Commands {
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
                 .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
                 .addOption(value(
-                        "DURATION", "What the store grants at a time; renewed at a third. Default 30s.", "--lease"))
+                        "DURATION",
+                        "How long the lock outlasts a crashed holder. It is renewed while the command runs. Default 30s.",
+                        "--lease"))
                 .addOption(
                         value("N", "Exit code if the lock was not acquired. Default 1.", "-E", "--conflict-exit-code"))
                 .addOption(OptionSpec.builder("--foreground")
@@ -78,7 +103,8 @@ final class Commands {
                                 "",
                                 "COMMAND finds the fencing token in MORTISE_TOKEN. Exit code: COMMAND's own; 1 not acquired or skipped;"
                                         + " 64 usage; 69 store; 70 internal; 75 lock lost; 126, 127 not executable, not found;"
-                                        + " 128+n signal n."));
+                                        + " 128+n signal n.",
+                                REFERENCE));
     }
 
     private static CommandSpec onStore(String verb, PositionalParamSpec positional) {
@@ -94,7 +120,7 @@ final class Commands {
     private static CommandSpec status() {
         return onStore("status", name())
                 .addOption(json())
-                .usageMessage(usage("Tells who holds the lock NAME: for people, not for decisions."));
+                .usageMessage(usage("Prints who holds the lock NAME. The result can be out of date at once."));
     }
 
     private static CommandSpec list() {
@@ -138,7 +164,7 @@ final class Commands {
                 .name("stores")
                 .addOption(json())
                 .addOption(help())
-                .usageMessage(usage("Lists the kinds of store found, with what they promise and their options."));
+                .usageMessage(usage("Lists the kinds of store, with their guarantees and options."));
     }
 
     private static CommandSpec tck() {
@@ -155,24 +181,24 @@ final class Commands {
                 .addOption(option())
                 .addOption(passwordFile())
                 .addOption(value("DIR", "Where report.html and report.json go. Default mortise-tck.", "--report"))
-                .addOption(value("TEXT", "What all names begin with. Default tck- and something random.", "--prefix"))
-                .addOption(value("N", "The first seed of what is generated. Default 1.", "--seed"))
+                .addOption(value("TEXT", "The prefix of all lock names. Default tck- and a random part.", "--prefix"))
+                .addOption(value("N", "The first seed of the generated scenarios. Default 1.", "--seed"))
                 .addOption(value("N", "How many scenarios are generated. Default 120.", "--scenarios"))
                 .addOption(value(
                         "SCRIPT",
-                        "Plays this alone, some times: a script, or the title of a fixed scenario, as a report has it.",
+                        "Run only this scenario, several times: a script or a title from a report.",
                         "--replay"))
-                .addOption(value("N", "Goes on with new scenarios for so many minutes. Default 0.", "--minutes"))
+                .addOption(value("N", "Continue with new scenarios for this many minutes. Default 0.", "--minutes"))
                 .addOption(value(
                         "JDBC-URL",
                         "Let the locks protect a table in this database, behind JdbcFence, instead of a file. It is dropped"
                                 + " at the end.",
                         "--fence"))
                 .addOption(OptionSpec.builder("--no-processes")
-                        .description("Start no clients in processes of their own.")
+                        .description("Start no client processes.")
                         .build())
                 .addOption(OptionSpec.builder("-q", "--quiet")
-                        .description("Do not tell how far it is.")
+                        .description("Print no progress.")
                         .build())
                 .addOption(help())
                 .usageMessage(
@@ -231,7 +257,7 @@ final class Commands {
     }
 
     private static PositionalParamSpec name() {
-        return positional("NAME", "The lock: any text, told apart by case.");
+        return positional("NAME", "The lock's name: any text, case-sensitive.");
     }
 
     private static PositionalParamSpec positional(String label, String description) {
@@ -258,7 +284,7 @@ final class Commands {
                 .auxiliaryTypes(String.class)
                 .arity("1")
                 .paramLabel("NAME=VALUE")
-                .description("An option of the store, any number of times.")
+                .description("An option of the store. May be repeated.")
                 .build();
     }
 

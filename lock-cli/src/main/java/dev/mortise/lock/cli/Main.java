@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
 import org.jspecify.annotations.Nullable;
+import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ParseResult;
@@ -92,6 +93,10 @@ final class Main {
             case "run" -> RunOptions.read(command, arguments, dashes).call();
             case "stores" -> StoresCommand.call(command.hasMatchedOption("--json"));
             case "init", "replace" -> administer(verb, command);
+            case "completion" -> {
+                System.out.print(AutoComplete.bash("mortise", line));
+                yield 0;
+            }
             case "prune" -> prune(command);
             case "tck" -> tck(command);
             default -> OperatorCommands.call(command, arguments, dashes);
