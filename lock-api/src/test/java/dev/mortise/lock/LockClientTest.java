@@ -472,9 +472,9 @@ class LockClientTest {
         }
     }
 
-    // ---------------------------------------------------------------------------------------------------- the README's
+    // ---------------------------------------------------------------------------------------------------- the manual's
 
-    /** The example of the README: user code that loses its lease, tested without sleeping. */
+    /** The example of docs/safety.md: user code that loses its lease, tested without sleeping. */
     @Test
     void lossInVirtualTime() throws InterruptedException {
         VirtualTime time = new VirtualTime();

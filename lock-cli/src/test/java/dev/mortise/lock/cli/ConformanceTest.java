@@ -15,7 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** The README's conformance table against the kit's reports. The store modules are tested before this one. */
+/** The conformance table against the kit's reports. The store modules are tested before this one. */
 class ConformanceTest {
     /** Each run checks its own row; this finds rows that no run supports. */
     @Test

@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Redlock with fencing tokens in one round trip. The client proposes a token, and a server accepts it if the lock is
  * free there and the token exceeds all that the server knows. A majority for one token is a grant. Any later majority
- * shares a server with it, and so needs a larger token. {@code docs/stores/redlock.md} has the full argument.
+ * shares a server with it, and so needs a larger token. {@code docs/internals/redlock.md} has the full argument.
  *
  * <p>The protocol starts no threads and never blocks, so the simulation runs it in virtual time. Its futures complete
  * on the threads of the nodes and of the alarm. Thread-safe.

@@ -17,7 +17,7 @@ import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
-/** The README's conformance table, which lists the only rules that each store may skip or fail. */
+/** The table in docs/conformance.md, which lists the only rules that each store may skip or fail. */
 public final class ConformanceTable {
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
@@ -32,7 +32,7 @@ public final class ConformanceTable {
         public void check(JsonObject report) {
             assertThat(rules(report, "failed")).as("%s: broken rules", store).isEmpty();
             assertThat(rules(report, "known").keySet())
-                    .as("%s: known failures, against the table in README.md", store)
+                    .as("%s: known failures, against the table in docs/conformance.md", store)
                     .isSubsetOf(knownFailures);
             Map<String, String> untested = rules(report, "skipped");
             Set<String> held = new HashSet<>(rules(report, "passed").keySet());
@@ -42,10 +42,10 @@ public final class ConformanceTable {
             }
             knownFailures.forEach(held::remove);
             assertThat(untested)
-                    .as("%s: skipped rules, against the table in README.md", store)
+                    .as("%s: skipped rules, against the table in docs/conformance.md", store)
                     .containsOnlyKeys(skipped);
             assertThat(held)
-                    .as("%s: passed rules, against the table in README.md", store)
+                    .as("%s: passed rules, against the table in docs/conformance.md", store)
                     .hasSize(passed);
             JsonObject run = report.getAsJsonObject("run");
             assertThat(run.get("generatedScenarios").getAsInt())
@@ -65,7 +65,7 @@ public final class ConformanceTable {
     private ConformanceTable() {}
 
     public static List<Row> rows() throws IOException {
-        return Files.readAllLines(Path.of("..", "README.md")).stream()
+        return Files.readAllLines(Path.of("../docs/conformance.md")).stream()
                 .dropWhile(line -> !line.startsWith("<!-- conformance"))
                 .takeWhile(line -> !line.startsWith("<!-- /conformance"))
                 .filter(line -> line.startsWith("|"))
@@ -90,7 +90,8 @@ public final class ConformanceTable {
         Row row = rows().stream()
                 .filter(each -> each.store().equals(store))
                 .findAny()
-                .orElseThrow(() -> new AssertionError("add a row for '" + store + "' to the table in README.md"));
+                .orElseThrow(
+                        () -> new AssertionError("add a row for '" + store + "' to the table in docs/conformance.md"));
         row.check(report);
         return Optional.of(row);
     }
