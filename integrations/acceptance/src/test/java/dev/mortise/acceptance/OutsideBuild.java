@@ -1,32 +1,23 @@
 package dev.mortise.acceptance;
 
-import static org.assertj.core.api.Assertions.assertThat;
+import static dev.mortise.acceptance.PrivateMaven.ROOT;
+import static dev.mortise.acceptance.PrivateMaven.VERSION;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 
-/** Builds fat jars under Boot's parent POM, from the POMs and jars of this build. It installs nothing for the user. */
+/** Builds fat jars under Boot's parent POM, from the POMs and jars of this build. */
 final class OutsideBuild {
-    private static final String VERSION = System.getProperty("mortise.version");
-    private static final Path ROOT = Path.of("../..").toAbsolutePath().normalize();
     private static final Path SOURCE = Path.of("src/test/java/dev/mortise/acceptance/outside/OutsideApplication.java");
 
     private final Path folder;
-    private final Path repository;
+    private final PrivateMaven maven;
 
-    /** The local repository is a folder of links to the user's, so downloads are shared, with our modules beside them. */
     OutsideBuild(Path folder) throws IOException {
         this.folder = folder;
-        repository = Files.createDirectory(folder.resolve("repository"));
-        try (Stream<Path> groups = Files.list(Path.of(System.getProperty("mortise.local-repository")))) {
-            for (Path group : groups.filter(path -> !path.endsWith("dev")).toList()) {
-                Files.createSymbolicLink(repository.resolve(group.getFileName()), group);
-            }
-        }
+        maven = new PrivateMaven(folder);
         install("mortise", ROOT);
         install("mortise-bom", ROOT.resolve("bom"));
         install("lock-api", ROOT.resolve("lock-api"));
@@ -40,7 +31,7 @@ final class OutsideBuild {
     }
 
     private void install(String artifact, Path module) throws IOException {
-        Path target = Files.createDirectories(repository.resolve("dev/mortise/" + artifact + "/" + VERSION));
+        Path target = Files.createDirectories(maven.group().resolve(artifact).resolve(VERSION));
         String file = artifact + "-" + VERSION;
         Files.copy(module.resolve("pom.xml"), target.resolve(file + ".pom"));
         if (artifact.startsWith("lock-")) {
@@ -59,19 +50,7 @@ final class OutsideBuild {
                         .replace("BOOT_VERSION", boot)
                         .replace("MORTISE_VERSION", VERSION)
                         .replace("BACKEND", kind));
-        Path log = project.resolve("log");
-        Process maven = new ProcessBuilder(
-                        "mvn", "-B", "-q", "-Dmaven.repo.local=" + repository, "-Dmaven.test.skip", "package")
-                .directory(project.toFile())
-                .redirectErrorStream(true)
-                .redirectOutput(log.toFile())
-                .start();
-        try {
-            assertThat(maven.waitFor(8, TimeUnit.MINUTES)).isTrue();
-            assertThat(maven.exitValue()).as(Files.readString(log)).isZero();
-        } finally {
-            maven.destroyForcibly();
-        }
+        maven.run(project, "-Dmaven.test.skip", "package");
         return project.resolve("target/outside-1.jar");
     }
 }
