@@ -7,6 +7,7 @@ import dev.mortise.lock.jdbc.MariaDbServer;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise prune}, and the commands on MySQL. */
@@ -39,7 +40,10 @@ class DatabaseCommandsTest extends CommandTest {
 
             String fence = server.url("test") + "?user=test";
             String report = folder.resolve("report").toString();
-            ends(0, "tck", fence, "--fence", fence, "--scenarios", "5", "--report", report);
+            Mortise tck = Mortise.start(
+                    processes, folder, "tck", fence, "--fence", fence, "--scenarios", "5", "--report", report);
+            assertThat(tck.process.waitFor(5, TimeUnit.MINUTES)).as(tck::err).isTrue();
+            assertThat(tck.exit()).as(tck.err() + tck.out()).isZero();
             assertThat(server.rows("SHOW DATABASES LIKE 'tck%'")).isEqualTo(List.of());
         }
     }

@@ -98,10 +98,10 @@ class TckTest {
         return keys;
     }
 
-    /** Fence counters, and marks of what was released, each of which goes by itself; no lock. */
+    /** No lock remains. Apart from the jobs' marks, there are only token counters and release records, which expire. */
     private static void assertNothingIsHeld(RedisServer server) {
         for (String key : keys(server)) {
-            if (key.contains("tck-")) {
+            if (key.contains("tck-") && !key.endsWith("}:mark")) {
                 assertThat(key).matches("mortise:\\{tck-.*}:(fence|released:.*)");
                 assertThat((Long) server.ask("PTTL", key)).as(key).isPositive();
             }
