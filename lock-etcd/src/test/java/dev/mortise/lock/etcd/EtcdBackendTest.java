@@ -378,7 +378,8 @@ class EtcdBackendTest {
                 await().atMost(LONG).until(() -> queued("passed") == 2);
                 assertThat(backend.release(held.claim())).isTrue();
                 Grant next = wait.get();
-                assertThat(store.server.calls("Txn")).isEqualTo(transactions + 2);
+                // The first waiter starts the watch, and reads the queue again if the release came before that.
+                assertThat(store.server.calls("Txn") - transactions).isBetween(2L, i == 0 ? 3L : 2L);
                 assertThat(next.token()).isGreaterThan(held.token());
                 assertThat(backend.renew(List.of(next)).live()).hasSize(1);
                 held = next;
