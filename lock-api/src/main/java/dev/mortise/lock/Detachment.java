@@ -87,9 +87,9 @@ final class Detachment {
             if (!hold.isActive() || hold.grant() == before) {
                 throw new LockStoreException(
                         context.store(),
-                        "the renewal that must come before a hand-over of '"
+                        "the renewal before the hand-over of '"
                                 + Claim.printable(hold.claim().name()) + "' was not confirmed",
-                        "the lease goes on; try again",
+                        "the lease is still held; retry",
                         true,
                         null);
             }

@@ -122,7 +122,7 @@ public final class DistributedLock {
     public Lease acquire() throws InterruptedException {
         return engine.acquire(name, terms(), true, Nanos.FOREVER)
                 .orElseThrow(() ->
-                        new IllegalStateException("73 years were not enough to acquire " + Claim.printable(name)));
+                        new IllegalStateException("timed out after 73 years waiting to acquire " + Claim.printable(name)));
     }
 
     /**
@@ -301,7 +301,7 @@ public final class DistributedLock {
     private Ticket parse(String ticket) {
         Ticket parsed = Ticket.parse(ticket);
         if (!parsed.name().equals(name)) {
-            throw new IllegalArgumentException("ticket is for another lock than '" + Claim.printable(name) + "'");
+            throw new IllegalArgumentException("ticket is for another lock, not for '" + Claim.printable(name) + "'");
         }
         return parsed;
     }

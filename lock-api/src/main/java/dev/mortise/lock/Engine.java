@@ -90,7 +90,7 @@ final class Engine {
             throw new LockStoreException(
                     context.store(),
                     "release of '" + Claim.printable(hold.claim().name()) + "' failed",
-                    "it is repeated until the store acknowledges or the lease must have ended",
+                    "the release is retried until the store acknowledges it or the lease expires",
                     true,
                     e.getCause());
         }
@@ -145,7 +145,7 @@ final class Engine {
         try {
             long now = context.now();
             if (error == null && live == null) {
-                error = context.invalidResponse("release", hold.claim().name(), "it answered null");
+                error = context.invalidResponse("release", hold.claim().name(), "the backend returned null");
             }
             if (error != null) {
                 context.events()

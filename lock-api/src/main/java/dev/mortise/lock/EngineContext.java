@@ -216,13 +216,13 @@ final class EngineContext {
     @Nullable
     String checkGrant(Grant grant, Claim claim) {
         if (!grant.claim().equals(claim)) {
-            return "it granted " + grant + " for " + claim;
+            return "the backend granted " + grant + " for " + claim;
         }
         if (!Nanos.reached(time.nanoTime(), grant.since())) {
-            return "its 'since' lies in the future";
+            return "the grant's 'since' is in the future";
         }
         if (grant.token() > tokens.largestStoreToken()) {
-            return "its token " + grant.token() + " is larger than " + tokens.largestStoreToken();
+            return "the grant's token " + grant.token() + " is larger than " + tokens.largestStoreToken();
         }
         return null;
     }
@@ -231,7 +231,7 @@ final class EngineContext {
         return LockStoreException.permanentFailure(
                 store,
                 call + " of '" + Claim.printable(name) + "': " + wrong,
-                "this is a fault of the backend; report it",
+                "this is a bug in the backend; report it",
                 true,
                 null);
     }

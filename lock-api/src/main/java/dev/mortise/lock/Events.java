@@ -89,7 +89,7 @@ final class Events {
                 try {
                     listener.onEvent(event);
                 } catch (Throwable e) {
-                    log.log(Level.WARNING, "a listener threw at " + event, e);
+                    log.log(Level.WARNING, "a listener threw an exception on " + event, e);
                 }
             }
         }

@@ -133,7 +133,7 @@ final class HoldTable {
                 renewal.live().forEach(grant -> live.put(grant.claim(), grant));
                 renewal.ended().forEach(grant -> ended.add(grant.claim()));
             } else if (failure == null) {
-                failure = context.invalidResponse("renew", batch.get(0).claim().name(), "it answered null");
+                failure = context.invalidResponse("renew", batch.get(0).claim().name(), "the backend returned null");
             }
             long now = context.now();
             for (Hold hold : batch) {
@@ -171,7 +171,7 @@ final class HoldTable {
             why = context.invalidResponse(
                     "renew",
                     hold.claim().name(),
-                    "it answered " + live + " for token " + hold.grant().token());
+                    "the backend returned " + live + " for token " + hold.grant().token());
         }
         hold.renewalFailed(now, context::jitter);
         setAlarm(hold);

@@ -37,7 +37,7 @@ final class Inspection {
         context.requireOpen();
         if (!context.guarantees().lists()) {
             throw new IllegalStateException(
-                    context.store() + " cannot list its locks; ask for the holder of each name instead");
+                    context.store() + " cannot list its locks; query the holder of each name instead");
         }
         SortedMap<String, Holder> holders = new TreeMap<>();
         backend.holders(prefix, limit).forEach((name, holder) -> holders.put(name, engine.shown(name, holder)));

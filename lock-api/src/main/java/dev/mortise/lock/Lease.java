@@ -150,7 +150,7 @@ public final class Lease implements AutoCloseable {
                     .log(
                             Level.WARNING,
                             "the release of '" + Claim.printable(name()) + "' with token " + token()
-                                    + " was not acknowledged and goes on in the background",
+                                    + " was not acknowledged and is retried in the background",
                             e);
         }
     }

@@ -136,7 +136,7 @@ public final class LockStores implements AutoCloseable {
                 client.close();
             }
             throw new StakesNotMetException("stakes " + stakes + " need " + stakes.least() + ", but " + weakest.shown
-                    + ", declared as " + weakest.declared.consistency() + ", turned out to give "
+                    + ", declared as " + weakest.declared.consistency() + ", actually provides "
                     + describe(client.guarantees(), handover));
         }
         weakest.client = client;
@@ -160,7 +160,7 @@ public final class LockStores implements AutoCloseable {
                             .append(scheme)
                             .append(" (")
                             .append(describe(g, handover))
-                            .append(suffices(g, stakes, handover) ? ", would do)" : ")"));
+                            .append(suffices(g, stakes, handover) ? ", sufficient)" : ")"));
         }
         return why.toString();
     }

@@ -31,11 +31,11 @@ final class TermThread implements Term {
         try {
             boolean unused = engine.call(lease, held -> lead(held, body));
         } catch (LeaseLostException e) {
-            LOG.log(Level.INFO, "a leader's term is over: " + e.getMessage());
+            LOG.log(Level.INFO, "a leader's term ended: " + e.getMessage());
         } catch (InterruptedException e) {
             LOG.log(Level.DEBUG, "a leader has stepped down: " + lease);
         } catch (Throwable e) {
-            LOG.log(Level.WARNING, "a leader's body threw, which ends the term of its " + lease, e);
+            LOG.log(Level.WARNING, "a leader's body threw an exception, which ends the term of its " + lease, e);
         } finally {
             ended.complete(null);
         }

@@ -87,7 +87,7 @@ final class Undos {
         context.gateway().release(undo.claim, current, (live, error) -> {
             Throwable failure = error;
             if (failure == null && live == null) {
-                failure = context.invalidResponse("release", undo.claim.name(), "it answered null");
+                failure = context.invalidResponse("release", undo.claim.name(), "the backend returned null");
             }
             context.lock();
             try {
@@ -113,8 +113,8 @@ final class Undos {
                         call,
                         new LockStoreException(
                                 context.store(),
-                                "release of " + undo.claim + " did not come back",
-                                "check that the store answers",
+                                "release of " + undo.claim + " timed out",
+                                "check that the store responds",
                                 true,
                                 null));
             }
@@ -154,7 +154,7 @@ final class Undos {
             LOG.log(
                     Level.WARNING,
                     context.store() + " did not acknowledge the release of " + undo.claim
-                            + "; the claim ends by itself within "
+                            + "; the claim expires within "
                             + context.guarantees().freedWithin(undo.claim.lease()),
                     error);
             forget(undo);

@@ -253,8 +253,8 @@ final class Waiters {
                 Optional.empty(),
                 new LockStoreException(
                         context.store(),
-                        "acquire of '" + Claim.printable(claim.name()) + "' did not come back",
-                        "check that the store answers; nothing stays acquired",
+                        "acquire of '" + Claim.printable(claim.name()) + "' timed out",
+                        "check that the store responds; nothing stays acquired",
                         true,
                         null));
     }
@@ -271,7 +271,7 @@ final class Waiters {
             if (failure == null) {
                 grant = attempt == null ? null : attempt.grant().orElse(null);
                 String wrong =
-                        attempt == null ? "it answered null" : grant == null ? null : context.checkGrant(grant, claim);
+                        attempt == null ? "the backend returned null" : grant == null ? null : context.checkGrant(grant, claim);
                 if (wrong != null) {
                     failure = context.invalidResponse("acquire", claim.name(), wrong);
                 }

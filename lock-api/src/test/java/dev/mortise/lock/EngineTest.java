@@ -530,7 +530,7 @@ class EngineTest {
         advance(10);
         assertThatThrownBy(future::join)
                 .hasCauseInstanceOf(LockStoreException.class)
-                .hasMessageContaining("fault of the backend");
+                .hasMessageContaining("bug in the backend");
         advance(10);
         assertThat(store.holder("n")).isEmpty();
     }

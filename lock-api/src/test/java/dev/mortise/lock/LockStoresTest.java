@@ -152,7 +152,7 @@ class LockStoresTest {
                     .hasMessageContaining("best-effort (BEST_EFFORT)")
                     .hasMessageContaining("quorum (QUORUM)")
                     .hasMessageContaining("database (DATABASE)")
-                    .hasMessageContaining("consensus (CONSENSUS, would do)")
+                    .hasMessageContaining("consensus (CONSENSUS, sufficient)")
                     .hasMessageNotContaining("hunter");
             assertThat(TestProviders.OPENED).isEmpty();
         }

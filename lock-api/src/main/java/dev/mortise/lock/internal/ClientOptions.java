@@ -8,11 +8,11 @@ import java.util.List;
 public final class ClientOptions {
 
     public static final Option<Duration> LEASE = Option.duration(
-            "lease", "30s", "How long the store keeps a lock for a holder of which it hears nothing more.");
+            "lease", "30s", "How long the store keeps a lock after its holder stops renewing it.");
     public static final Option<Duration> CALL_TIMEOUT = Option.duration(
-            "call-timeout", "3s", "The longest that a call to the store may take, beyond the patience of an acquire.");
+            "call-timeout", "3s", "Timeout for a call to the store, in addition to the patience of an acquire.");
     public static final Option<String> LABEL =
-            Option.text("label", "", "Who this is, for people who ask for the holder; default host and process.");
+            Option.text("label", "", "Identifies this client as a lock holder; default: host and process.");
 
     public static final Option<Duration> OUTAGE_LIMIT = Option.duration(
             "outage-limit",

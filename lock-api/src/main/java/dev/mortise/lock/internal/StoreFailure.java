@@ -51,12 +51,12 @@ public class StoreFailure extends Exception {
     }
 
     public static StoreFailure closed() {
-        return new StoreFailure("this client of the store was closed", "open another", false, null);
+        return new StoreFailure("this store client was closed", "open a new client", false, null);
     }
 
     /** An acquire for an owner whose release came first. */
     public static StoreFailure alreadyReleased() {
-        return new StoreFailure("this owner was released before", "make a new claim for a new attempt", false, null);
+        return new StoreFailure("this owner was already released", "use a new claim for each attempt", false, null);
     }
 
     public Kind kind() {

@@ -44,8 +44,8 @@ public record TlsFailures(boolean hasIdentity, String howToDisable) {
     /** With TLS 1.3, a server rejects the client's certificate after the client has completed the handshake. */
     public StoreFailure clientRejected(String server, @Nullable Throwable failure) {
         return failure(
-                server + " refused the TLS connection: it may " + (hasIdentity ? "not trust the" : "ask for a")
-                        + " certificate of the client" + (failure == null ? "" : " (" + rootMessage(failure) + ")"),
+                server + " refused the TLS connection: it may " + (hasIdentity ? "not trust the" : "require a")
+                        + " client certificate" + (failure == null ? "" : " (" + rootMessage(failure) + ")"),
                 hasIdentity
                         ? "check that the server trusts the certificate in identity=FILE"
                         : "set identity=FILE to a PEM file with a certificate and its private key",
@@ -70,7 +70,7 @@ public record TlsFailures(boolean hasIdentity, String howToDisable) {
         if (find(failure, CertPathBuilderException.class) != null) {
             return failure(
                     subject + " is not trusted: " + why,
-                    "set trust=FILE to a PEM file with the certificate of its authority",
+                    "set trust=FILE to a PEM file with its CA certificate",
                     failure);
         }
         Throwable refusal = find(failure, CertificateException.class);
@@ -81,7 +81,7 @@ public record TlsFailures(boolean hasIdentity, String howToDisable) {
         return why.contains("matching") || why.contains("subject alternative")
                 ? failure(
                         subject + " is for another host: " + why, "use a host name that the certificate lists", failure)
-                : failure(subject + " is refused: " + why, "give the server another certificate", failure);
+                : failure(subject + " is refused: " + why, "install a different certificate on the server", failure);
     }
 
     private static @Nullable Throwable find(Throwable failure, Class<? extends Throwable> type) {

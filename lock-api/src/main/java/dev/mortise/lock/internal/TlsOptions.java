@@ -56,7 +56,7 @@ public final class TlsOptions {
         for (Option<String> option : List.of(TRUST, IDENTITY)) {
             if (!uri.get(option).isEmpty()) {
                 throw new IllegalArgumentException(
-                        "option " + option.name() + " means nothing without TLS: use " + howToEnable);
+                        "option " + option.name() + " requires TLS: use " + howToEnable);
             }
         }
     }

@@ -137,7 +137,7 @@ public interface LockBackend extends AutoCloseable {
      * @throws LockStoreException if the store gave no answer
      */
     default Optional<Grant> adopt(Grant held, Claim heir) {
-        throw new IllegalStateException("adopt is not offered by " + getClass().getName());
+        throw new IllegalStateException("adopt is not supported by " + getClass().getName());
     }
 
     /**
@@ -171,7 +171,7 @@ public interface LockBackend extends AutoCloseable {
      * @throws LockStoreException if the store gave no answer
      */
     default OptionalLong advance(Claim by, long from, long to) {
-        throw new IllegalStateException("marks are not offered by " + getClass().getName());
+        throw new IllegalStateException("marks are not supported by " + getClass().getName());
     }
 
     /**
@@ -188,7 +188,7 @@ public interface LockBackend extends AutoCloseable {
      */
     default Map<String, Holder> holders(String prefix, int limit) {
         throw new IllegalStateException(
-                "listing is not offered by " + getClass().getName());
+                "listing is not supported by " + getClass().getName());
     }
 
     /**

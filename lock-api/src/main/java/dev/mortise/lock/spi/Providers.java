@@ -28,7 +28,7 @@ public final class Providers {
             for (String scheme : provider.schemes().keySet()) {
                 BackendProvider other = seen.putIfAbsent(scheme, provider);
                 if (other != null) {
-                    throw new IllegalStateException("two modules serve the scheme " + scheme + ": "
+                    throw new IllegalStateException("two modules provide the scheme " + scheme + ": "
                             + other.getClass().getName() + " and "
                             + provider.getClass().getName() + "; remove one of them");
                 }
@@ -79,7 +79,7 @@ public final class Providers {
             Objects.requireNonNull(provider.options(), "options");
             loaded.add(provider);
         } catch (RuntimeException | LinkageError e) {
-            failed.add("Provider " + provider.getClass().getName() + " could not be asked (" + e + ")");
+            failed.add("Provider " + provider.getClass().getName() + " could not be queried (" + e + ")");
         }
     }
 
@@ -102,7 +102,7 @@ public final class Providers {
         if (provider == null) {
             throw new IllegalArgumentException("no store for the scheme " + Claim.printable(scheme) + "; found: "
                     + (byScheme.isEmpty() ? "none" : String.join(", ", byScheme.keySet()))
-                    + "; add the module that serves it, such as " + moduleHint(scheme)
+                    + "; add the module that provides it, such as " + moduleHint(scheme)
                     + (failed.isEmpty() ? "" : "; failed to load: " + String.join("; ", failed)));
         }
         return provider;

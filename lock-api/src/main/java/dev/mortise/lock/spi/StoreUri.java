@@ -230,7 +230,7 @@ public final class StoreUri {
                 bytes.write(high * 16 + low);
                 i += 3;
             } else if (Character.getType(c) == Character.SURROGATE) {
-                throw bad("in the " + what + " is an unpaired surrogate");
+                throw bad("in the " + what + " there is an unpaired surrogate");
             } else {
                 byte[] encoded = Character.toString(c).getBytes(StandardCharsets.UTF_8);
                 bytes.write(encoded, 0, encoded.length);
@@ -244,7 +244,7 @@ public final class StoreUri {
                     .toString();
         } catch (CharacterCodingException e) {
             // Without the cause: nothing of the value may show.
-            throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is none, " + must('%'));
+            throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is not meant as percent-encoding, " + must('%'));
         }
     }
 

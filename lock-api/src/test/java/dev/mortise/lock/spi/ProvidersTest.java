@@ -137,7 +137,7 @@ class ProvidersTest {
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("scheme redis")
                     .hasMessageContaining("found: best-effort, consensus, database, quorum")
-                    .hasMessageContaining("add the module that serves it")
+                    .hasMessageContaining("add the module that provides it")
                     .hasMessageContaining("dev.mortise:lock-")
                     .hasMessageNotContaining("failed");
         }
