@@ -119,8 +119,8 @@ final class Acquisition {
             boolean left = !inLine || release.tryRelease(claim);
             throw LockStoreException.permanentFailure(
                     settings.store(),
-                    "acquire " + keys + ": this client of the store was closed",
-                    "open another",
+                    "acquire " + keys + ": this store client was closed",
+                    "open a new client",
                     !left,
                     null);
         }
@@ -231,7 +231,7 @@ final class Acquisition {
 
     Optional<Grant> adopt(Grant held, Claim heir) {
         if (!held.name().equals(heir.name())) {
-            throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
+            throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
         long lease = Settings.leaseMillis(heir);
         StoredLayout keys = settings.keys(heir.name());

@@ -60,8 +60,8 @@ final class ApplicationPool implements Servers {
             return connection;
         } catch (NoSuchElementException e) {
             throw new ConnectFailure(
-                    "the pool of the application's client had no connection in " + wait.toMillis() + " ms",
-                    "let it be larger (maxTotal), or look for what keeps its connections",
+                    "the pool of the application's client had no free connection within " + wait.toMillis() + " ms",
+                    "increase the pool size (maxTotal), or find out what holds its connections",
                     e);
         } catch (JedisException e) {
             throw e;

@@ -100,8 +100,8 @@ final class ClientConfig implements JedisClientConfig {
         return tls != null
                 ? new ConnectFailure(tls.failures().clientRejected(server.toString(), failure))
                 : new ConnectFailure(
-                        server + " ended the connection before it answered: " + failure.getMessage(),
-                        "check that it is a Redis server; if it asks for TLS, use rediss:// or tls=true",
+                        server + " closed the connection before responding: " + failure.getMessage(),
+                        "check that it is a Redis server; if it requires TLS, use rediss:// or tls=true",
                         failure);
     }
 

@@ -162,8 +162,8 @@ final class Connections implements AutoCloseable {
             if (server == null) {
                 var unused = refresh(null);
                 throw StoreFailure.temporary(
-                        "no server of the cluster keeps slot " + slot,
-                        "see CLUSTER INFO, and give the slot to a server",
+                        "no server of the cluster serves slot " + slot,
+                        "check CLUSTER INFO, and assign the slot to a server",
                         false,
                         null);
             }
@@ -236,7 +236,7 @@ final class Connections implements AutoCloseable {
                 throw Failures.disconnected(e, true, server.toString());
             } catch (ClassCastException | IndexOutOfBoundsException | NumberFormatException e) {
                 link.kill();
-                throw new StoreFailure("an answer without sense from " + server, "see what answers there", true, e);
+                throw new StoreFailure("invalid response from " + server, "check that the address is that of a Redis server", true, e);
             } finally {
                 borrowing.giveBack(link);
             }

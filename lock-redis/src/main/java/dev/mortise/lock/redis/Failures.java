@@ -59,7 +59,7 @@ final class Failures {
     /** A call in a Cluster ran out of time while it followed redirects. */
     static StoreFailure stillRedirected(JedisDataException error) {
         return StoreFailure.unavailable(
-                "no time is left to follow " + error.getMessage(), "try again when the slot has moved", false, error);
+                "no time is left to follow " + error.getMessage(), "retry when the slot has moved", false, error);
     }
 
     /** A failure to get a connection. */
@@ -101,31 +101,31 @@ final class Failures {
         String what = String.valueOf(error.getMessage());
         if (what.startsWith("DENIED")) {
             return new StoreFailure(
-                    "the server is in protected mode and takes no clients of other machines",
-                    "give its users passwords, then set protected-mode to no",
+                    "the server is in protected mode and rejects remote clients",
+                    "set passwords for its users, then set protected-mode to no",
                     false,
                     error);
         }
         if (refusesConnection(error)) {
-            return StoreFailure.temporary(what, "let it take more clients (maxclients), or close some", false, error);
+            return StoreFailure.temporary(what, "raise maxclients, or close some clients", false, error);
         }
         if (what.contains("cluster support disabled")) {
-            return new StoreFailure(what, "it is no server of a Cluster: use redis://", false, error);
+            return new StoreFailure(what, "the server is not part of a Cluster: use redis://", false, error);
         }
         String code = code(error);
         String advice = switch (code) {
-            case "READONLY" -> "it is a replica: give the address of the master, or redis+sentinel://";
-            case "LOADING" -> "it is starting: try again when it has read its data";
-            case "CLUSTERDOWN", "MASTERDOWN", "TRYAGAIN" -> "try again when the cluster is well";
-            case "NOREPLICAS" -> "see why its replicas are gone (min-replicas-to-write)";
-            case "OOM" -> "give it more memory (maxmemory)";
-            case "MISCONF" -> "see in its log why it cannot write to its disk";
-            case "BUSY" -> "find the script that keeps it busy (SCRIPT KILL ends it)";
+            case "READONLY" -> "the server is a replica: use the address of the master, or redis+sentinel://";
+            case "LOADING" -> "the server is starting: retry when it has loaded its data";
+            case "CLUSTERDOWN", "MASTERDOWN", "TRYAGAIN" -> "retry when the cluster is healthy";
+            case "NOREPLICAS" -> "check why the server's replicas are unavailable (min-replicas-to-write)";
+            case "OOM" -> "give the server more memory (maxmemory)";
+            case "MISCONF" -> "check the server log for why it cannot write to disk";
+            case "BUSY" -> "find the script that blocks the server (SCRIPT KILL ends it)";
             case "NOAUTH", "WRONGPASS" -> "give user and password (or password-file) in the URI or as options";
-            case "NOPERM" -> "give its user the rights listed in docs/stores/redis.md";
-            case "WRONGTYPE" -> "something else than Mortise uses its keys: choose another prefix";
-            case "MOVED", "ASK", "CROSSSLOT" -> "it belongs to a Cluster: use redis+cluster://";
-            default -> "see the log of the server";
+            case "NOPERM" -> "grant the user the permissions listed in docs/stores/redis.md";
+            case "WRONGTYPE" -> "another application uses the same keys: choose another prefix";
+            case "MOVED", "ASK", "CROSSSLOT" -> "the server belongs to a Cluster: use redis+cluster://";
+            default -> "check the server log";
         };
         if (code.equals("NOPERM")) {
             what = (what.contains(code) ? "" : code + " ") + what + Script.commandOf(what);

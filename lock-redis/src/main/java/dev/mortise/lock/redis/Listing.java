@@ -37,7 +37,7 @@ final class Listing {
         StoredLayout keys = settings.keys(Claim.requireName(name));
         return connections.callUninterruptibly(
                 settings,
-                "look at " + keys,
+                "read the holder of " + keys,
                 keys,
                 (link, wait) -> decode((List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of())));
     }

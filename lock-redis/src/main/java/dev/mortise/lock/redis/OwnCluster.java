@@ -90,7 +90,7 @@ final class OwnCluster implements Servers {
         ClusterServers known = jedis;
         if (map.masters().isEmpty()) {
             throw new ConnectFailure(
-                    seed + " keeps no slots of a cluster",
+                    seed + " serves no cluster slots",
                     "give addresses of servers that belong to the cluster, and assign the slots",
                     null);
         } else if (fallback != null || !map.suitsJedis()) {

@@ -62,7 +62,7 @@ final class Probe {
                     LOG.log(
                             Level.WARNING,
                             store + ": " + each + " cannot be reached (" + e.getMessage()
-                                    + "); it was not checked, and its names cannot be locked meanwhile");
+                                    + "); it was not checked, and its names cannot be locked until it is reachable");
                 }
             }
         }
@@ -98,9 +98,8 @@ final class Probe {
         if (!(advisory(link, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
             LOG.log(
                     Level.WARNING,
-                    store + ": " + server + ": not checked, because the user may not ask for INFO or the server"
-                            + " lacks it: whether it is a master,"
-                            + " its version, its maxmemory-policy, and whether it keeps data over a restart");
+                    store + ": " + server + ": role, version, maxmemory-policy and persistence not checked,"
+ + " because the user may not ask for INFO or the server does not support it");
             return;
         }
         Map<String, String> facts = facts(new String(info, StandardCharsets.UTF_8));
@@ -147,7 +146,7 @@ final class Probe {
         if (!role.equals("master")) {
             throw new StoreFailure(
                     server + " is a replica of " + facts.get("master_host") + ":" + facts.get("master_port"),
-                    "give the address of the master, or redis+sentinel://",
+                    "use the address of the master, or redis+sentinel://",
                     false,
                     null);
         }
@@ -156,7 +155,7 @@ final class Probe {
     private void requireAllSlots(String server, Map<String, String> facts) throws StoreFailure {
         if (!cluster && "1".equals(facts.get("cluster_enabled"))) {
             throw new StoreFailure(
-                    server + " belongs to a Cluster, and keeps some of the names only",
+                    server + " belongs to a Cluster and serves only some of the lock names",
                     "use redis+cluster://",
                     false,
                     null);
@@ -170,7 +169,7 @@ final class Probe {
         try {
             if (parts.length >= 2 && Integer.parseInt(parts[0]) * 1000 + Integer.parseInt(parts[1]) < 6002) {
                 throw new StoreFailure(
-                        server + " is of version " + version, "use Redis 6.2 or later, or Valkey", false, null);
+                        server + " has unsupported version " + version, "use Redis 6.2 or later, or Valkey", false, null);
             }
         } catch (NumberFormatException e) {
             LOG.log(Level.DEBUG, "version " + version, e);
@@ -192,8 +191,8 @@ final class Probe {
         String connected = facts.getOrDefault("connected_slaves", "");
         if (replicas > 0 && connected.matches("\\d{1,9}") && Integer.parseInt(connected) < replicas) {
             throw new StoreFailure(
-                    server + " has " + connected + " replicas, fewer than the " + replicas + " asked for",
-                    "add replicas, or ask for fewer (replicas)",
+                    server + " has " + connected + " replicas, fewer than the " + replicas + " required",
+                    "add replicas, or lower the option replicas",
                     false,
                     null);
         }
@@ -203,13 +202,13 @@ final class Probe {
         if (!(save instanceof List<?> pair) || pair.size() != 2 || !(pair.get(1) instanceof byte[] when)) {
             LOG.log(
                     Level.INFO,
-                    store + ": " + server + ": not checked, because the user may not ask for CONFIG or the server"
-                            + " lacks it: whether it keeps data over a restart");
+                    store + ": " + server + ": persistence not checked, because the user may not ask for CONFIG"
+ + " or the server does not support it");
         } else if (when.length == 0) {
             LOG.log(
                     Level.WARNING,
-                    store + ": " + server + " keeps nothing over a restart (no appendonly, no save): then all locks are"
-                            + " free at once, while their holders still count on them; tokens go on growing");
+                    store + ": " + server + " keeps nothing over a restart (no appendonly, no save): a restart frees all locks"
+ + " while their holders still rely on them; tokens keep increasing");
         }
     }
 }

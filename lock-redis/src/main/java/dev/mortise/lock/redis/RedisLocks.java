@@ -70,7 +70,7 @@ public final class RedisLocks {
             return open(new ApplicationCluster(client, pools, prefix, context.callTimeout()), prefix, context);
         }
         throw new IllegalArgumentException("client is a " + client.getClass().getName()
-                + ", which shows nobody its connections: pass the ConnectionProvider that it was made with");
+                + ", which does not expose its connections: pass the ConnectionProvider that it was created with");
     }
 
     /**
@@ -115,7 +115,7 @@ public final class RedisLocks {
                 return (T) method.invoke(client);
             } catch (ReflectiveOperationException e) {
                 throw new IllegalArgumentException(
-                        "client does not expose its connections: pass the ConnectionProvider that it was made with", e);
+                        "client does not expose its connections: pass the ConnectionProvider that it was created with", e);
             }
         };
     }

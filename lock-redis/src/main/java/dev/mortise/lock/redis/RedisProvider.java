@@ -24,22 +24,22 @@ public final class RedisProvider implements BackendProvider {
     private static final String CLUSTER = "redis+cluster";
 
     private static final Option<String> PREFIX = Option.text(
-            "prefix", StoredLayout.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
+            "prefix", StoredLayout.PREFIX, "Prefix of all keys; the same for all clients that share locks.");
 
     private static final Option<Integer> REPLICAS = Option.number(
-            "replicas", 0, 0, 100, "How many replicas must have a grant before it counts; the narrower the window.");
+            "replicas", 0, 0, 100, "How many replicas must acknowledge a grant; more lowers the risk of losing a" + " lock in a failover.");
 
     private static final Option<Boolean> TLS =
             Option.flag("tls", false, "Whether to use TLS with Sentinel and Cluster; rediss always does.");
 
     private static final Option<Integer> DATABASE = Option.number(
-            "database", 0, 0, 1_000_000, "The number of the database with Sentinel; with redis it is the path.");
+            "database", 0, 0, 1_000_000, "Database number with Sentinel; with redis:// use the URI path.");
 
     private static final Option<String> SENTINEL_USER =
-            Option.text("sentinel-user", "", "The user at the sentinels, if they ask for one.");
+            Option.text("sentinel-user", "", "User name for the sentinels, if they require one.");
 
     private static final Option<String> SENTINEL_PASSWORD =
-            Option.secret("sentinel-password", "The password at the sentinels, if they ask for one.");
+            Option.secret("sentinel-password", "Password for the sentinels, if they require one.");
 
     /** For {@link java.util.ServiceLoader}. */
     public RedisProvider() {}
@@ -69,8 +69,7 @@ public final class RedisProvider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!schemes().containsKey(uri.scheme())) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; redis, rediss,"
-                    + " redis+sentinel and redis+cluster are");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected redis, rediss, redis+sentinel or redis+cluster");
         }
         JedisVersion.require(uri.toString());
         boolean sentinel = uri.scheme().equals(SENTINEL);
@@ -132,11 +131,11 @@ public final class RedisProvider implements BackendProvider {
                 .map(host -> new HostAndPort(host.name(), host.port().orElse(port)))
                 .toList();
         if (hosts.isEmpty()) {
-            throw new IllegalArgumentException("uri names no host, as in " + uri.scheme() + "://host:" + port);
+            throw new IllegalArgumentException("uri names no host; expected for example " + uri.scheme() + "://host:" + port);
         }
         if (hosts.size() > 1 && !several) {
             throw new IllegalArgumentException("uri names " + hosts.size() + " hosts, and " + uri.scheme()
-                    + " is for one: use redis+sentinel, redis+cluster or redlock for several");
+                    + " accepts only one: use redis+sentinel, redis+cluster or redlock for several");
         }
         return hosts;
     }
@@ -148,7 +147,7 @@ public final class RedisProvider implements BackendProvider {
         }
         if (given) {
             throw new IllegalArgumentException("option database is for redis+sentinel only: "
-                    + (cluster ? "a cluster has one" : "it is the path, as in redis://host/1"));
+                    + (cluster ? "a cluster has only one database" : "put the database in the path, as in redis://host/1"));
         }
         String path = uri.path();
         if (path.isEmpty() || path.equals("/")) {
@@ -157,7 +156,7 @@ public final class RedisProvider implements BackendProvider {
         if (cluster || !path.matches("/\\d{1,6}")) {
             throw new IllegalArgumentException(
                     cluster
-                            ? "uri has a path, and a cluster has one database"
+                            ? "uri has a path, but a cluster has only one database"
                             : "the path of the uri must be the number of a database, as in redis://host/1");
         }
         return Integer.parseInt(path.substring(1));

@@ -59,7 +59,7 @@ final class Release {
             boolean unused = release(claim);
             return true;
         } catch (LockStoreException e) {
-            LOG.log(Level.DEBUG, "release of an acquire that nobody waits for any more", e);
+            LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);
             return false;
         }
     }
@@ -69,7 +69,7 @@ final class Release {
         try {
             Object unused = send(link, wait, keys, claim.owner());
         } catch (JedisException e) {
-            LOG.log(Level.DEBUG, "release of an acquire that nobody waits for any more", e);
+            LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);
         }
     }
 
@@ -116,8 +116,8 @@ final class Release {
         if (!toldOfSilence.getAndSet(true)) {
             LOG.log(
                     Level.WARNING,
-                    settings.store() + ": locks are released, but waiters cannot be told of it (" + error
-                            + "); they ask again when the lease would have ended. Let the user publish to "
+                    settings.store() + ": locks are released, but waiters cannot be notified (" + error
+                            + "); they retry when the lease would have expired. Allow the user to publish to "
                             + settings.prefix() + ":*");
         }
     }

@@ -202,7 +202,7 @@ final class RenewalBatch {
             if (live.isEmpty() && ended.isEmpty() && asked > 0) {
                 throw failure != null
                         ? failure
-                        : StoreFailure.temporary("no answer in time", "check that the servers answer", true, null);
+                        : StoreFailure.temporary("no answer in time", "check that the servers respond", true, null);
             }
             return Renewal.of(List.copyOf(live.values()), List.copyOf(ended.values()));
         }

@@ -55,11 +55,11 @@ final class Replicas {
                         ? StoreFailure.Kind.TEMPORARY
                         : StoreFailure.Kind.OTHER,
                 acknowledged + " of " + settings.replicas() + " replicas acknowledged " + what + " in time, which "
-                        + (undone ? "was given back" : "is being given back")
+                        + (undone ? "was released" : "is being released")
                         + (error == null ? "" : ": " + error.getMessage()),
                 error == null
-                        ? "see why the replicas lag or are gone, or ask for fewer (replicas)"
-                        : "let the user WAIT, or do not ask for replicas",
+                        ? "check why the replicas lag or are unavailable, or lower the option replicas"
+                        : "allow the user to run WAIT, or remove the option replicas",
                 !undone,
                 error);
     }
@@ -75,7 +75,7 @@ final class Replicas {
         }
         throw StoreFailure.temporary(
                 "fewer than " + settings.replicas() + " replicas acknowledged the mark in time",
-                "see why the replicas lag or are gone, or ask for fewer (replicas)",
+                "check why the replicas lag or are unavailable, or lower the option replicas",
                 true,
                 null);
     }

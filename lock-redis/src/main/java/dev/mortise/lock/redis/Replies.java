@@ -17,15 +17,15 @@ final class Replies {
         throw switch (what) {
             case "released" -> StoreFailure.alreadyReleased();
             case "format" -> otherFormat(text(((List<?>) answer).get(1)));
-            default -> new StoreFailure("an answer without sense to " + tried, "see what answers there", true, null);
+            default -> new StoreFailure("invalid response to " + tried, "check that the address is that of a Redis server", true, null);
         };
     }
 
     static StoreFailure otherFormat(String value) {
         String shown = Claim.printable(value.length() > 20 ? value.substring(0, 20) + "..." : value);
         return new StoreFailure(
-                "what is stored for this name is not of format 1, the only one that this client knows: " + shown,
-                "let all users of this store have the same version of Mortise, or choose another prefix",
+                "the data stored for this name is not in format 1, the only format this client supports: " + shown,
+                "use the same version of Mortise in all clients of this store, or choose another prefix",
                 false,
                 null);
     }

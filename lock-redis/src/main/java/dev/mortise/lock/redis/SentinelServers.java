@@ -29,7 +29,7 @@ final class SentinelServers implements Servers {
     SentinelServers(String name, List<HostAndPort> sentinels, ClientConfig masterConfig, ClientConfig sentinelConfig) {
         this.name = name;
         this.sentinels = new Seeds(
-                sentinels, "no sentinel leads to a master " + name, "check that the sentinels run and can be reached");
+                sentinels, "no sentinel returned a usable master " + name, "check that the sentinels run and can be reached");
         this.masterConfig = masterConfig;
         this.sentinelConfig = sentinelConfig.forSeeds(sentinels.size());
     }
@@ -72,9 +72,9 @@ final class SentinelServers implements Servers {
             reply = sentinelConfig.ask(sentinel, Protocol.Command.SENTINEL, "get-master-addr-by-name", name);
         } catch (JedisDataException e) {
             String advice = switch (Failures.code(e)) {
-                case "NOAUTH", "WRONGPASS" -> "give the options sentinel-user and sentinel-password";
-                case "NOPERM" -> "let the user at the sentinels run sentinel|get-master-addr-by-name";
-                default -> Failures.isUnknownCommand(e) ? "it is no sentinel: use redis://" : null;
+                case "NOAUTH", "WRONGPASS" -> "set the options sentinel-user and sentinel-password";
+                case "NOPERM" -> "allow the sentinel user to run sentinel|get-master-addr-by-name";
+                default -> Failures.isUnknownCommand(e) ? "the server is not a sentinel: use redis://" : null;
             };
             throw advice == null
                     ? e
@@ -85,7 +85,7 @@ final class SentinelServers implements Servers {
         }
         throw new ConnectFailure(
                 sentinel + " knows no master of this name",
-                "give the name that stands in sentinel.conf (SENTINEL MASTERS lists all)",
+                "use the master name from sentinel.conf (SENTINEL MASTERS lists all)",
                 null);
     }
 
@@ -102,16 +102,15 @@ final class SentinelServers implements Servers {
             }
             StoreFailure failure = Failures.answered(e);
             throw new ConnectFailure(new StoreFailure(
-                    failure.kind(), "the sentinels name " + named + ": " + e.getMessage(), failure.advice(), false, e));
+                    failure.kind(), "the sentinels report " + named + ": " + e.getMessage(), failure.advice(), false, e));
         } catch (ConnectFailure e) {
             throw new ConnectFailure(
-                    "the sentinels name " + named + ": " + e.getMessage(),
-                    "wait until the failover is over, or let the sentinels announce an address that can be reached"
-                            + " from here",
+                    "the sentinels report " + named + ": " + e.getMessage(),
+                    "wait until the failover is over, or configure the sentinels to announce an address" + " that can be reached from here",
                     e);
         }
         throw new ConnectFailure(
-                "the sentinels name " + named + ", which is not a master yet", "wait until the failover is over", null);
+                "the sentinels report " + named + ", which is not a master yet", "wait until the failover is over", null);
     }
 
     @Override

@@ -403,7 +403,7 @@ final class Subscriber {
             place.token = Long.parseLong(message, first + 1, second, 10);
             place.topic.changed.signalAll();
         } catch (NumberFormatException e) {
-            LOG.log(Level.DEBUG, "a message that is none of a release", e);
+            LOG.log(Level.DEBUG, "ignoring a message that is not a release notification", e);
         }
     }
 
@@ -456,9 +456,8 @@ final class Subscriber {
                 told |= refused;
                 LOG.log(
                         refused ? Level.WARNING : Level.DEBUG,
-                        "waiters cannot be told of releases (" + e.getMessage()
-                                + "); they ask again and again. The rights"
-                                + " that a user needs are listed in docs/stores/redis.md",
+                        "waiters cannot be notified of releases (" + e.getMessage()
+                                + "); they poll instead. The required permissions are listed in docs/stores/redis.md",
                         e);
             }
             pause = worked ? FIRST_PAUSE : Math.min(LONGEST_PAUSE, pause * 2);
@@ -514,7 +513,7 @@ final class Subscriber {
             return true;
         } catch (JedisException e) {
             if (made != null && made.open) {
-                LOG.log(Level.DEBUG, "the connection for hints of releases broke", e);
+                LOG.log(Level.DEBUG, "the connection for release notifications broke", e);
                 worked = true;
                 return true;
             }

@@ -618,7 +618,7 @@ class ClusterTest {
         try (RedisServer without = RedisCluster.node()) {
             assertThatThrownBy(() -> RedisCluster.connect("redis+cluster://127.0.0.1:" + without.port(), Map.of()))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("keeps no slots");
+                    .hasMessageContaining("serves no cluster slots");
         }
         int port = cluster.masters.get(0).port();
         assertThatThrownBy(() -> RedisStore.connect(port, RedisStore.CALL_TIMEOUT, Map.of()))
@@ -640,7 +640,7 @@ class ClusterTest {
                 assertThat(partial.renew(List.of(grant)).live()).hasSize(1);
                 assertThat(partial.release(grant.claim())).isTrue();
                 assertThatThrownBy(() -> partial.acquire(claim("b"), Duration.ZERO))
-                        .hasMessageContaining("no server of the cluster keeps slot");
+                        .hasMessageContaining("no server of the cluster serves slot");
             }
         }
     }

@@ -101,7 +101,7 @@ class FaultsTest {
                     .as(name)
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("redis://127.0.0.1:")
-                    .hasMessageContaining(name.equals("holder") ? "look at" : name.equals("wait") ? "acquire" : name);
+                    .hasMessageContaining(name.equals("holder") ? "read the holder of" : name.equals("wait") ? "acquire" : name);
             assertThat(took).as(name).isLessThan(CALL_TIMEOUT.plusMillis(200).toNanos() + SLACK);
         });
     }
@@ -398,7 +398,7 @@ class FaultsTest {
         assertThat(near.release(late)).isFalse();
         assertThatThrownBy(() -> near.acquire(late, Duration.ZERO))
                 .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("released before");
+                .hasMessageContaining("already released");
     }
 
     /** RD-31. */

@@ -131,7 +131,7 @@ class RedisLocksTest {
             long start = System.nanoTime();
             assertThatThrownBy(() -> backend.acquire(ScriptsTest.claim("a"), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("no connection in")
+                    .hasMessageContaining("no free connection within")
                     .satisfies(e -> assertThat(((LockStoreException) e).mayHaveTakenEffect())
                             .isFalse());
             assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(6));

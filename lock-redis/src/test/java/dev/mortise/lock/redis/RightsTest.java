@@ -281,7 +281,7 @@ class RightsTest {
             user("least", "secret", without("+pttl"));
             try (LockBackend backend = least()) {
                 refused(() -> backend.acquire(claim("a"), Duration.ZERO), "acquire a", "NOPERM", "pttl");
-                refused(() -> backend.holder("a"), "look at a", "NOPERM", "pttl");
+                refused(() -> backend.holder("a"), "read the holder of a", "NOPERM", "pttl");
             }
             user("least", "secret", without("+pexpire"));
             try (LockBackend backend = least()) {
@@ -302,7 +302,7 @@ class RightsTest {
         try (LockBackend backend = open("user", "least", "password", "secret", "replicas", "1")) {
             LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> acquire(backend, "a"));
             assertThat(e).isNotNull();
-            assertThat(e.getMessage()).contains("NOPERM", "wait", "given back");
+            assertThat(e.getMessage()).contains("NOPERM", "wait", "released");
             assertThat(e.mayHaveTakenEffect()).isFalse();
             assertThat(server.ask(
                             "EXISTS", StoredLayout.of(StoredLayout.PREFIX, "a").lock()))

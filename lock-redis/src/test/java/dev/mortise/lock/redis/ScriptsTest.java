@@ -168,12 +168,12 @@ class ScriptsTest {
             store.server.ask("SET", keys("a").lock(), other, "PX", "60000");
             assertThatThrownBy(() -> backend.acquire(claim("a"), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("not of format 1")
+                    .hasMessageContaining("not in format 1")
                     .hasMessageContaining("same version of Mortise")
                     .satisfies(e -> assertThat(((LockStoreException) e).mayHaveTakenEffect())
                             .isFalse());
-            assertThatThrownBy(() -> backend.adopt(grant, claim("a"))).hasMessageContaining("not of format 1");
-            assertThatThrownBy(() -> backend.holder("a")).hasMessageContaining("not of format 1");
+            assertThatThrownBy(() -> backend.adopt(grant, claim("a"))).hasMessageContaining("not in format 1");
+            assertThatThrownBy(() -> backend.holder("a")).hasMessageContaining("not in format 1");
             assertThat(backend.renew(List.of(grant)).ended()).hasSize(1);
             assertThat(backend.release(grant.claim())).isFalse();
             assertThat(store.server.ask("GET", keys("a").lock())).isEqualTo(other);
@@ -182,7 +182,7 @@ class ScriptsTest {
         for (String other : List.of("2:17", "17", "1:9007199254740991")) {
             store.server.ask("SET", keys("b").fence(), other);
             assertThatThrownBy(() -> backend.acquire(claim("b"), Duration.ZERO))
-                    .hasMessageContaining("not of format 1");
+                    .hasMessageContaining("not in format 1");
             assertThat(store.server.ask("EXISTS", keys("b").lock())).isEqualTo(0L);
         }
     }
@@ -212,7 +212,7 @@ class ScriptsTest {
         assertThat(backend.release(gone)).isFalse();
         assertThatThrownBy(() -> backend.acquire(gone, Duration.ZERO))
                 .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("released before");
+                .hasMessageContaining("already released");
         assertThat(store.server.ask("EXISTS", keys("a").lock())).isEqualTo(0L);
         Grant held = acquire(claim("a"));
         Claim lateHeir = claim("a");

@@ -103,7 +103,7 @@ class SentinelTest {
                 .contains("127.0.0.1:" + gone, "check that the sentinels run");
         String server = "127.0.0.1:" + all.servers.get(0).port();
         assertThat(refusal("redis+sentinel://" + server + "/" + RedisSentinels.MASTER, Map.of()))
-                .contains(server, "no sentinel: use redis://");
+                .contains(server, "not a sentinel: use redis://");
         assertThat(refusal("redis://127.0.0.1:" + all.servers.get(1).port(), Map.of()))
                 .contains("is a replica of 127.0.0.1:" + all.servers.get(0).port(), "redis+sentinel://");
     }

@@ -150,7 +150,7 @@ class SurvivalTest {
             assertThatThrownBy(
                             () -> RedisStore.connect(master.port(), RedisStore.CALL_TIMEOUT, Map.of("replicas", "2")))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("1 replicas, fewer than the 2 asked for");
+                    .hasMessageContaining("1 replicas, fewer than the 2 required");
             try (RedisBackend backend =
                     RedisStore.connect(master.port(), Duration.ofSeconds(1), Map.of("replicas", "1"))) {
                 Grant grant = acquire(backend);
@@ -164,7 +164,7 @@ class SurvivalTest {
                 assertThatThrownBy(() -> backend.renew(List.of(heir))).isInstanceOf(LockStoreException.class);
                 assertThat(backend.release(heir.claim())).isTrue();
                 LockStoreException few = (LockStoreException) catchThrowable(() -> acquire(backend));
-                assertThat(few).hasMessageContaining("0 of 1 replicas").hasMessageContaining("was given back");
+                assertThat(few).hasMessageContaining("0 of 1 replicas").hasMessageContaining("was released");
                 assertThat(few.mayHaveTakenEffect()).isFalse();
                 assertThat(master.ask("EXISTS", lock)).isEqualTo(0L);
                 // Somebody else's lock is told of at once, whatever the replicas do.

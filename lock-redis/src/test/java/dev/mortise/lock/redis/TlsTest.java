@@ -177,7 +177,7 @@ class TlsTest {
     @Test
     void aClientWithoutItsCertificateIsTold() {
         refusal("rediss://localhost:" + strictPort, "trust", ca())
-                .contains("localhost:" + strictPort, "certificate of the client", "identity=");
+                .contains("localhost:" + strictPort, "client certificate", "identity=");
         refusal(
                         "rediss://localhost:" + strictPort,
                         "trust",
@@ -286,6 +286,6 @@ class TlsTest {
         }
         assertThat(catchThrowableOfType(
                         IllegalArgumentException.class, () -> open("redis://localhost:" + port, "identity", "x.pem")))
-                .hasMessageContaining("identity means nothing without TLS");
+                .hasMessageContaining("identity requires TLS");
     }
 }

@@ -684,7 +684,7 @@ class WaitingTest {
         assertThat(holder.release(claim)).isFalse();
         assertThat(line("a")).hasSize(1).noneMatch(each -> each.startsWith(claim.owner()));
         store.server.ask("PUBLISH", StoredLayout.of(StoredLayout.PREFIX, "a").channel(), "");
-        assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS)).hasMessageContaining("released before");
+        assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS)).hasMessageContaining("already released");
         assertThat(line("a")).hasSize(1);
         assertThat(holder.release(held.claim())).isTrue();
         granted(other);
@@ -726,7 +726,7 @@ class WaitingTest {
         store.network.heal();
         assertThat(waiter.release(claim)).isTrue();
         // As the question would, if it arrived now.
-        assertThatThrownBy(() -> holder.acquire(claim, Duration.ZERO)).hasMessageContaining("released before");
+        assertThatThrownBy(() -> holder.acquire(claim, Duration.ZERO)).hasMessageContaining("already released");
         assertThat(store.server.ask("GET", key("a"))).isNull();
     }
 
