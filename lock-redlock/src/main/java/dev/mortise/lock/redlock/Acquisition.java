@@ -341,7 +341,7 @@ final class Acquisition {
             // A claim of this owner that a majority no longer has. No second token for it.
             return mine.getValue() + left >= majority
                     ? null
-                    : fail("only a minority still has the claim of " + owner, "acquire with a new owner");
+                    : fail("only a minority of the servers still has the claim of " + owner, "acquire with a new owner");
         }
         if (tally.ok() >= majority) {
             return grant(token);
@@ -360,7 +360,7 @@ final class Acquisition {
             return () -> round(number, !tally.tooFar());
         }
         if (tally.voters() < majority) {
-            return tally.voters() + left >= majority ? null : fail("no majority can vote", "see each server's answer");
+            return tally.voters() + left >= majority ? null : fail("no majority can vote", "check each server's response");
         }
         if (split.isWorthRetrying(tally, elapsed, quorum.now() - roundBegan)) {
             if (left == 0) {
@@ -383,14 +383,14 @@ final class Acquisition {
         }
         if (tally.tooFar()) {
             return fail(
-                    "a majority finds the token proposed too far ahead of its clock",
+                    "a majority of the servers rejected the proposed token as too far ahead of their clocks",
                     "compare the clocks of servers and clients");
         }
         // Either rivals won every round, or the time ran out.
         return tally.garbage() == 0 && elapsed < budget
                 ? refuse(tally)
                 : fail(
-                        "nobody was found to hold it, and no token was agreed on in time",
+                        "no holder was found, and no token was agreed on in time",
                         "find out why the servers or this client are slow");
     }
 
@@ -426,7 +426,7 @@ final class Acquisition {
 
     private Runnable grant(long agreed) {
         if (quorum.now() - sent >= cap) {
-            return fail("a majority agreed, but too late to count on", "find out why the servers are slow");
+            return fail("a majority agreed, but too late for the grant to be valid", "find out why the servers are slow");
         }
         Proposal last = Objects.requireNonNull(proposal);
         Kept claim = last.kept(agreed);
@@ -550,12 +550,12 @@ final class Acquisition {
         return switch (vote.answer()) {
             case OK -> "agreed";
             case MINE -> "has token " + vote.fence() + " of this owner";
-            case HELD -> "held by another";
-            case STALE -> "knows token " + vote.fence();
-            case TOO_FAR -> "finds the token too far ahead";
-            case NOT_READY -> "votes again in " + vote.restMillis() + " ms, after it had lost its memory";
-            case NO_MEMORY -> "has lost its memory";
-            case OTHER_TERMS -> "is of a deployment with " + vote.detail() + ", not " + quorum.terms();
+            case HELD -> "held by another owner";
+            case STALE -> "has already seen token " + vote.fence();
+            case TOO_FAR -> "rejected the token as too far ahead";
+            case NOT_READY -> "votes again in " + vote.restMillis() + " ms, after losing its lock state";
+            case NO_MEMORY -> "has lost its lock state";
+            case OTHER_TERMS -> "belongs to a deployment with " + vote.detail() + ", not " + quorum.terms();
         };
     }
 }

@@ -144,11 +144,11 @@ final class Bootstrap {
                     "check that the servers run and can be reached");
         } else if (stored == null && survey.members() > 0) {
             failure = survey.failure(
-                    StoreFailure.Kind.OTHER, "the servers have another format", "use the version that wrote it");
+                    StoreFailure.Kind.OTHER, "the servers' lock state has an unsupported format", "use the version of Mortise that wrote it");
         } else if (stored != null && termsGiven && !stored.equals(quorum.terms())) {
             failure = survey.failure(
                     StoreFailure.Kind.OTHER,
-                    "this client is configured for " + quorum.terms() + ", and the deployment is of " + stored,
+                    "this client is configured for " + quorum.terms() + ", but the deployment uses " + stored,
                     "configure all clients alike, or leave these options out");
         } else if (stored != null) {
             quorum.adoptTerms(stored);
@@ -160,15 +160,14 @@ final class Bootstrap {
         if (survey.members() + survey.lost() < survey.answers()) {
             return survey.failure(
                     StoreFailure.Kind.OTHER,
-                    "the servers are of different deployments",
-                    "name the servers of one deployment");
+                    "the servers belong to different deployments",
+                    "list the servers of one deployment only");
         }
         if (survey.members() > 0 && !survey.isListed()) {
             return survey.failure(
                     StoreFailure.Kind.OTHER,
                     shortage(survey) + ", and these addresses are not the recorded members",
-                    "correct the addresses; if the other members are gone for good, stop all lock holders and run:"
-                            + " mortise init URI");
+                    "correct the addresses; if the other members are permanently lost, stop all lock" + " holders and run: mortise init URI");
         }
         return survey.failure(
                 StoreFailure.Kind.TEMPORARY,

@@ -78,7 +78,7 @@ final class ClientWire implements Wire {
                             result.completeExceptionally(new NoScript());
                         } else {
                             result.completeExceptionally(new Silence(
-                                    failure == null ? "an empty answer" : Link.reason(failure), true, null));
+                                    failure == null ? "empty response" : Link.reason(failure), true, null));
                         }
                     });
         } catch (RuntimeException e) {

@@ -322,7 +322,7 @@ final class Link implements Wire {
                     call.completeExceptionally(new NoScript());
                 } else {
                     call.completeExceptionally(new Silence(
-                            silence == null ? "an empty answer" : reason(silence), mayHaveRun(silence), null));
+                            silence == null ? "empty response" : reason(silence), mayHaveRun(silence), null));
                 }
             });
             if (ended.get()) {

@@ -108,7 +108,7 @@ final class Listing {
     private static StoreFailure explain(StoreFailure failure) {
         String what = String.valueOf(failure.getMessage());
         return !failure.isTransient() && what.contains("SCAN failed")
-                ? new StoreFailure(what, "give the user the right +scan at each server", false, null)
+                ? new StoreFailure(what, "grant the user +scan on each server", false, null)
                 : failure.withoutEffect();
     }
 }

@@ -31,15 +31,15 @@ final class Opening {
     static final Option<Duration> ATTEMPT = Option.duration(
             "attempt",
             "1s",
-            "The longest that an attempt to acquire lasts; the same for all clients of the deployment.");
+            "Time limit for one attempt to acquire; the same for all clients of the deployment.");
     static final Option<Duration> LONGEST = Option.duration(
             "longest-lease",
             "30s",
-            "The longest lease, and how long a server that lost its memory stays out; the same for all clients.");
+            "The longest lease, and how long a server that lost its data may not vote; the same for all clients.");
     static final Option<Boolean> ACCEPT_EVICTION =
             Option.flag("accept-eviction", false, "Use servers that may evict keys, at the risk of two holders.");
-    static final Option<String> USER = Option.text("user", "", "The user at every server.");
-    static final Option<String> PASSWORD = Option.secret("password", "The password at every server.");
+    static final Option<String> USER = Option.text("user", "", "User name for all servers.");
+    static final Option<String> PASSWORD = Option.secret("password", "Password for all servers.");
 
     static final List<Option<?>> OPTIONS =
             List.of(ATTEMPT, LONGEST, ACCEPT_EVICTION, USER, PASSWORD, TlsOptions.TRUST, TlsOptions.IDENTITY);
@@ -79,7 +79,7 @@ final class Opening {
     static Opening of(StoreUri uri, BackendContext context) {
         if (!uri.scheme().equals(PLAIN) && !uri.scheme().equals(TLS)) {
             throw new IllegalArgumentException(
-                    "scheme " + uri.scheme() + " is not served; " + PLAIN + " and " + TLS + " are");
+                    "scheme " + uri.scheme() + " is not supported; expected " + PLAIN + " or " + TLS);
         }
         requireCount(uri.hosts().size(), uri.toString());
         Set<String> addresses = new LinkedHashSet<>();
@@ -92,7 +92,7 @@ final class Opening {
         int database = database(uri.path());
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException(
-                    "a user without a password is no login at Redis; give both, or a password");
+                    "user is given without a password; set both, or only a password");
         }
         Terms terms = terms(uri.get(ATTEMPT), uri.get(LONGEST));
         boolean given =
@@ -127,8 +127,8 @@ final class Opening {
     static void requireCount(int servers, String store) {
         if (servers < FEWEST || servers > MOST || servers % 2 == 0) {
             throw new IllegalArgumentException(store + " has " + servers
-                    + " servers; it must be an odd number from " + FEWEST + " to " + MOST
-                    + ": an even one survives the loss of no more of them, and two clients can each get half");
+                    + " servers; the count must be an odd number from " + FEWEST + " to " + MOST
+                    + ": an even count tolerates no additional failure, and two clients can each" + " get half of the votes");
         }
     }
 
@@ -172,8 +172,8 @@ final class Opening {
         return administer(
                 "initialise",
                 Protocol::repair,
-                " has a new memory, and votes from now on",
-                "nothing to do: every server that answers remembers");
+                " was initialised, and votes from now on",
+                "nothing to do: every server that responds has valid lock state");
     }
 
     /** Makes the listed servers the members. Returns what was done, a line each. */
@@ -250,7 +250,7 @@ final class Opening {
         } catch (ExecutionException e) {
             throw RedlockBackend.failure(store, tried, Failures.cause(e.getCause() == null ? e : e.getCause()));
         } catch (TimeoutException e) {
-            throw refuse(tried + ": not ready after " + millis + " ms", "try again, and look at the servers");
+            throw refuse(tried + ": not ready after " + millis + " ms", "check the servers, and retry");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw refuse(tried + ": interrupted", "try again");

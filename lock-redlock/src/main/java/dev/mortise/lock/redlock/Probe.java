@@ -94,12 +94,12 @@ final class Probe {
             throw new StoreFailure(
                     Failures.isPermanent(problems.toString()) ? StoreFailure.Kind.OTHER : StoreFailure.Kind.UNAVAILABLE,
                     passed + " of " + nodes.size() + " servers answered, no majority (" + problems + ")",
-                    "check that the servers run and can be reached, and user and password",
+                    "check that the servers run and can be reached, and that user and password are correct",
                     false,
                     null);
         }
         if (passed < nodes.size()) {
-            log.accept("goes on without a minority (" + problems + ")");
+            log.accept("continuing without a minority of the servers (" + problems + ")");
         }
     }
 }

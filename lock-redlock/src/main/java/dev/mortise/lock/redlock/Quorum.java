@@ -318,7 +318,7 @@ final class Quorum {
             try {
                 handler.accept(value, failure);
             } catch (RuntimeException e) {
-                log.accept("a defect of lock-redlock: " + e);
+                log.accept("internal error in lock-redlock: " + e);
                 throw e;
             }
         });

@@ -285,17 +285,17 @@ final class RedisNode implements Node {
                         read(answer, arguments.get(0), reader, result);
                     } else if (failure != null && Failures.cause(failure) instanceof Wire.NoScript) {
                         if (whole) {
-                            result.completeExceptionally(new Silence("does not take scripts", false, null));
+                            result.completeExceptionally(new Silence("does not accept scripts", false, null));
                         } else if (!wanted.still()) {
                             teach(script, keys, arguments);
                             result.completeExceptionally(
-                                    new Silence("did not know the script, and is not asked again", false, null));
+                                    new Silence("did not have the script cached; the request is not retried", false, null));
                         } else {
                             send(script, true, keys, arguments, wanted, reader, result);
                         }
                     } else {
                         result.completeExceptionally(
-                                failure == null ? new Silence("an empty answer", true, null) : Failures.cause(failure));
+                                failure == null ? new Silence("empty response", true, null) : Failures.cause(failure));
                     }
                 });
     }
@@ -319,8 +319,8 @@ final class RedisNode implements Node {
             List<Object> answer, String call, Function<List<Object>, T> reader, CompletableFuture<T> result) {
         try {
             if (!text(answer, 0).equals(call)) {
-                wire.distrust("an answer that belongs to another call");
-                result.completeExceptionally(new Silence("its answers were mixed up", true, null));
+                wire.distrust("received a response to a different request");
+                result.completeExceptionally(new Silence("its responses did not match the requests", true, null));
                 return;
             }
             String its = text(answer, 1);
@@ -328,13 +328,13 @@ final class RedisNode implements Node {
                 Optional<RedisNode> twin = twins.claim(this, its);
                 if (twin.isPresent()) {
                     result.completeExceptionally(
-                            new Silence(Failures.TWIN + twin.get().name() + "; name independent servers", true, null));
+                            new Silence(Failures.TWIN + twin.get().name() + "; list independent servers", true, null));
                     return;
                 }
             }
             result.complete(reader.apply(answer));
         } catch (RuntimeException e) {
-            result.completeExceptionally(new Silence("an answer that cannot be read: " + e, true, null));
+            result.completeExceptionally(new Silence("invalid response: " + e, true, null));
         }
     }
 

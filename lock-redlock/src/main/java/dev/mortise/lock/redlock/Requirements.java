@@ -49,14 +49,14 @@ final class Requirements {
 
     private @Nullable String problem(Map<String, String> info) {
         if (!info.getOrDefault("role", "master").equals("master")) {
-            return "it is a replica, not a master; name masters only";
+            return "it is a replica, not a master; list masters only";
         }
         String version = info.getOrDefault("redis_version", "0");
         if (TOO_OLD.matcher(version).matches()) {
             return "it has version " + version + "; use Redis 6.2 or later";
         }
         if ("1".equals(info.get("cluster_enabled"))) {
-            return "it is part of a cluster; name independent servers, which are in no cluster";
+            return "it is part of a cluster; list independent servers that are not in a cluster";
         }
         String policy = info.getOrDefault("maxmemory_policy", "noeviction");
         // A managed service may hide its limit, so only an explicit 0 means that there is none.

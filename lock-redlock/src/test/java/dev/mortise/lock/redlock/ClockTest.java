@@ -287,7 +287,7 @@ class ClockTest {
     void noTimeIsNotHeld() throws Exception {
         assertThatThrownBy(() -> outOfTime(Answer.STALE))
                 .hasCauseInstanceOf(StoreFailure.class)
-                .hasMessageContaining("nobody was found to hold it");
+                .hasMessageContaining("no holder was found");
         assertThat(outOfTime(Answer.HELD)).isInstanceOf(Outcome.Held.class);
     }
 

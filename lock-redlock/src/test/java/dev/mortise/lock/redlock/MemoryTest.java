@@ -175,7 +175,7 @@ class MemoryTest {
         long flushed = System.nanoTime();
         LockStoreException e =
                 catchThrowableOfType(LockStoreException.class, () -> b.acquire(Holds.claim("x", LEASE), Duration.ZERO));
-        assertThat(e).hasMessageContaining("has lost its memory");
+        assertThat(e).hasMessageContaining("has lost its lock state");
         assertThat(renewed(a, hold)).as("nobody knows of it").isFalse();
         Hold next = holds.sure(b, "x", LEASE);
         assertThat(next.given - flushed).as("a longest lease later").isGreaterThanOrEqualTo(LONGEST.toNanos());
@@ -190,10 +190,10 @@ class MemoryTest {
         LockBackend a = five.client();
         Hold hold = holds.sure(a, "x", LEASE);
         five.servers.forEach(s -> s.ask("FLUSHALL"));
-        assertThat(five.initialise()).hasSize(5).allMatch(line -> line.contains("new memory"));
+        assertThat(five.initialise()).hasSize(5).allMatch(line -> line.contains("was initialised"));
         Hold next = holds.sure(a, "x", LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
-        assertThat(five.initialise()).containsExactly("nothing to do: every server that answers remembers");
+        assertThat(five.initialise()).containsExactly("nothing to do: every server that responds has valid lock state");
         holds.judge(true); // The overlap is what the operator has answered for.
     }
 

@@ -374,7 +374,7 @@ class OpeningTest {
         try (Deployment three = new Deployment(3)) {
             assertThat(RedlockLocks.initialise(three.text(), Map.of()))
                     .hasSize(3)
-                    .allMatch(line -> line.contains("has a new memory"));
+                    .allMatch(line -> line.contains("was initialised"));
             assertThat(RedlockLocks.initialise(three.text(), Map.of())).hasSize(1);
             assertThatThrownBy(() -> RedlockLocks.initialise(three.text(), Map.of("longest-leas", "1m")))
                     .isInstanceOf(IllegalArgumentException.class)

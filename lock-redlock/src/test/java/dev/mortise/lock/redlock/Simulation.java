@@ -204,7 +204,7 @@ final class Simulation {
                     scenario.timeout() * 1_000_000L,
                     line -> {
                         log(() -> "c" + id + " says: " + line);
-                        if (line.startsWith("a defect")) {
+                        if (line.startsWith("internal error")) {
                             found(Property.D0, line);
                         }
                     });
@@ -532,7 +532,7 @@ final class Simulation {
                             : new Vote(v.answer(), 0, v.restMillis(), v.detail(), v.generation()));
                 case M38_MARKS_FORGOTTEN ->
                     vote.thenCompose(v -> v.answer() == Answer.NO_MEMORY
-                            ? CompletableFuture.failedFuture(new Silence("has lost its memory", false, null))
+                            ? CompletableFuture.failedFuture(new Silence("has lost its lock state", false, null))
                             : CompletableFuture.completedFuture(v));
                 default -> vote;
             };
