@@ -61,7 +61,7 @@ final class Claims {
         if (states.putIfAbsent(state.key(), state) != null) {
             lease.freeKey();
             throw new StoreFailure(
-                    "an acquire of this owner is in progress", "make a new claim for a new attempt", true, null);
+                    "an acquire of this owner is in progress", "use a new claim for each attempt", true, null);
         }
         if (closed) {
             forget(state);

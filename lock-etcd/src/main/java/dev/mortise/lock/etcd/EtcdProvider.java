@@ -19,7 +19,7 @@ public final class EtcdProvider implements BackendProvider {
     private static final int PORT = 2379;
 
     private static final Option<String> PREFIX = Option.text(
-            "prefix", StoredLayout.PREFIX, "What all keys begin with; the same for all who shall exclude each other.");
+            "prefix", StoredLayout.PREFIX, "Prefix of all keys; the same for all clients that share locks.");
 
     /** For {@link java.util.ServiceLoader}. */
     public EtcdProvider() {}
@@ -37,14 +37,14 @@ public final class EtcdProvider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!schemes().containsKey(uri.scheme())) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; etcd and etcds are");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected etcd or etcds");
         }
         String prefix = StoredLayout.requirePrefix(uri.get(PREFIX));
         if (uri.hosts().isEmpty()) {
-            throw new IllegalArgumentException("uri names no host, as in " + uri.scheme() + "://host:" + PORT);
+            throw new IllegalArgumentException("uri names no host; expected for example " + uri.scheme() + "://host:" + PORT);
         }
         if (!uri.path().isEmpty() && !uri.path().equals("/")) {
-            throw new IllegalArgumentException("uri has a path, which means nothing to etcd: use option prefix");
+            throw new IllegalArgumentException("uri has a path, which etcd does not support: use option prefix");
         }
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException("user is given without a password");

@@ -26,7 +26,7 @@ final class Failures {
         private static final long serialVersionUID = 1;
 
         StaleToken(String what, Throwable cause) {
-            super(StoreFailure.Kind.TEMPORARY, what, "see whether its servers agree on users and times", false, cause);
+            super(StoreFailure.Kind.TEMPORARY, what, "check that the etcd servers have the same users and synchronised clocks", false, cause);
         }
     }
 
@@ -78,7 +78,7 @@ final class Failures {
             return new LeaseGone(failure);
         }
         if (lower.contains("invalid auth token") || lower.contains("revision of auth store is old")) {
-            return new StaleToken(server + " does not know this client any more: " + said, failure);
+            return new StaleToken(server + " no longer accepts this client's auth token: " + said, failure);
         }
         if (lower.contains("user name is empty")) {
             return rejected(
@@ -88,14 +88,14 @@ final class Failures {
             return rejected(server, said, "check user and password", failure);
         }
         if (lower.contains("permission denied")) {
-            return rejected(server, said, "give its user the rights listed in docs/stores/etcd.md", failure);
+            return rejected(server, said, "grant the user the permissions listed in docs/stores/etcd.md", failure);
         }
         if (lower.contains("database space exceeded")) {
             // etcd applies the write that exceeds the quota, and then reports this error.
             return failed(server, said, "free space in etcd: compact, defragment, disarm the alarm", failure);
         }
         if (lower.contains("corrupt")) {
-            return failed(server, said, "see the alarms of etcd, and do not trust it before they are solved", failure);
+            return failed(server, said, "check etcd's alarms, and do not rely on the cluster until they are resolved", failure);
         }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
@@ -108,13 +108,13 @@ final class Failures {
                 return StoreFailure.unavailable(
                         late ? "no answer in time from " + server : server + ": " + root,
                         lower.contains("leader") || lower.contains("etcdserver: request timed out")
-                                ? "see whether a majority of its servers run and reach each other"
+                                ? "check that a majority of its servers run and can reach each other"
                                 : "check that the server runs and can be reached" + hint(kind, root),
                         sent,
                         failure);
             }
             default -> {
-                return failed(server, said.isEmpty() ? status.toString() : said, "see the log of the server", failure);
+                return failed(server, said.isEmpty() ? status.toString() : said, "check the server log", failure);
             }
         }
     }
@@ -124,10 +124,10 @@ final class Failures {
         boolean closed = Stream.of("Network closed", "ClosedChannel", "Connection reset", "Broken pipe")
                 .anyMatch(root::contains);
         if (kind == Kind.PLAIN && closed) {
-            return "; if it speaks TLS, use etcds://";
+            return "; if it uses TLS, use etcds://";
         }
         if ((kind == Kind.SECURE || kind == Kind.IDENTITY) && closed) {
-            return "; if it does not speak TLS, use etcd://";
+            return "; if it does not use TLS, use etcd://";
         }
         return "";
     }

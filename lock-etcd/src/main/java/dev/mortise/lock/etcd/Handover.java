@@ -78,7 +78,7 @@ final class Handover {
 
     Optional<Grant> adopt(Grant held, Claim heir) {
         if (!held.name().equals(heir.name())) {
-            throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
+            throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
         long unused = Settings.seconds(heir);
         StoredLayout keys = settings.keys(heir.name());

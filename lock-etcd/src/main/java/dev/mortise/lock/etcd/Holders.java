@@ -47,7 +47,7 @@ final class Holders {
                     ? Optional.empty()
                     : Optional.of(holder(keys, key.get(), left(key.get().lease(), limit)));
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), "look at " + keys);
+            throw e.toException(wire.shown(), "read the holder of " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }

@@ -99,7 +99,7 @@ final class Login {
             }
             if (current.compareAndSet(stale, new Token(failure == null ? granted.getToken() : null))
                     && failure != null) {
-                LOG.log(Level.WARNING, connections.shown() + ": user and password are given, and nobody asks for them");
+                LOG.log(Level.WARNING, connections.shown() + ": user and password are set, but the server does not have authentication enabled");
             }
             login.complete(true);
         });

@@ -93,7 +93,7 @@ final class QueueEntry {
         if (key.get(0).lease() != state.lease().id()) {
             claims.forget(state);
             throw new StoreFailure(
-                    "another client has a claim with this owner", "make a new claim for a new attempt", false, null);
+                    "another client has a claim with this owner", "use a new claim for each attempt", false, null);
         }
         state.seen(key.get(0).created(), sent);
         return read(limit);

@@ -96,7 +96,7 @@ final class Release {
         }
         if (repeated) {
             throw StoreFailure.temporary(
-                    "an earlier request had no answer, and may have ended it", "ask again", true, null);
+                    "an earlier request got no response and may have released the lock", "retry", true, null);
         }
         return false;
     }

@@ -143,10 +143,10 @@ final class StoredLayout {
 
     static StoreFailure unknownFormat(String value) {
         return new StoreFailure(
-                "what is stored for this name is not of format 1, the only one that this client knows: "
+                "the data stored for this name is not in format 1, the only format this client supports: "
                         + dev.mortise.lock.spi.Claim.printable(
                                 value.length() > 20 ? value.substring(0, 20) + "..." : value),
-                "let all users of this store have the same version of Mortise, or choose another prefix",
+                "use the same version of Mortise in all clients of this store, or choose another prefix",
                 false,
                 null);
     }

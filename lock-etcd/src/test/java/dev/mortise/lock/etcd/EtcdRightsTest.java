@@ -256,7 +256,7 @@ class EtcdRightsTest {
             everything(backend, "a");
         }
         synchronized (logged) {
-            assertThat(logged).anyMatch(line -> line.startsWith("WARNING") && line.contains("nobody asks for them"));
+            assertThat(logged).anyMatch(line -> line.startsWith("WARNING") && line.contains("does not have authentication enabled"));
         }
     }
 

@@ -199,7 +199,7 @@ class EtcdTlsTest {
             assertThat(catchThrowableOfType(
                             IllegalArgumentException.class,
                             () -> open("etcd://localhost:" + server.port(), option, "x.pem")))
-                    .hasMessageContaining(option + " means nothing without TLS");
+                    .hasMessageContaining(option + " requires TLS");
         }
     }
 }

@@ -128,7 +128,7 @@ class MarksAndListingTest {
     void aMarkOfAnotherFormatIsRefused() {
         put("mortise///mark/a", "2:x");
 
-        assertThatThrownBy(() -> backend.advance(claim("a"), 0, 1)).hasMessageContaining("not of format 1");
+        assertThatThrownBy(() -> backend.advance(claim("a"), 0, 1)).hasMessageContaining("not in format 1");
     }
 
     @ParameterizedTest
