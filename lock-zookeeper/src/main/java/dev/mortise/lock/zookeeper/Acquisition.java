@@ -67,7 +67,7 @@ final class Acquisition {
                 place = false;
                 entry.leave();
                 if (++lost > 20 || (limit.isOver() && end.isOver())) {
-                    throw Failures.silence("its place in the queue was lost again and again");
+                    throw Failures.silence("the queue entry was lost repeatedly");
                 }
                 until = limit.isOver() ? end.plus(settings.callTimeout()).part(settings.callTimeout()) : limit;
             }

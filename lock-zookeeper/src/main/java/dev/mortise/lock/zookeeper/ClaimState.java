@@ -134,7 +134,7 @@ final class ClaimState {
     synchronized void resumeAcquire() throws StoreFailure {
         if (busy) {
             throw new StoreFailure(
-                    "an acquire of this owner is under way", "make a new claim for a new attempt", true, null);
+                    "an acquire of this owner is in progress", "use a new claim for each attempt", true, null);
         }
         requireNotOver();
         busy = true;

@@ -196,7 +196,7 @@ class Connector {
                 all.add(
                         secure
                                 ? Tls.whyNot(config, socket, host, each.getPort())
-                                : server + ": connects, but gives no session; if it asks for TLS, use tls=true");
+                                : server + ": connected, but no session was established; if it requires TLS," + " use tls=true");
             } catch (IOException e) {
                 all.add(server + ": " + e.getMessage());
             }

@@ -34,22 +34,21 @@ final class Failures {
         Code what = Code.get(code);
         String said = what == null ? "error " + code : what.name();
         String advice = what == null
-                ? "see the log of the server"
+                ? "check the server log"
                 : switch (what) {
                     case NOAUTH ->
-                        "give its user the rights listed in docs/stores/zookeeper.md on this node, or the right user and"
-                                + " password";
+                        "grant the user the permissions listed in docs/stores/zookeeper.md on this node, or" + " correct user and password";
                     case AUTHFAILED ->
                         "check the options user and password (or password-file), or the JAAS configuration for SASL";
                     case INVALIDACL -> "check the option acl or the ACL provider, and that the client logs in";
                     case SESSIONCLOSEDREQUIRESASLAUTH ->
                         "give user and password (or password-file) in the URI or as options, or a JAAS configuration for SASL";
-                    case NONODE -> "somebody has removed it: try again";
+                    case NONODE -> "the node was deleted: retry";
                     case QUOTAEXCEEDED -> "raise the quota, or lock fewer names at a time";
-                    case NOTREADONLY -> "it has lost the other servers: try again when they are back";
+                    case NOTREADONLY -> "the server is read-only because it lost its quorum: retry when the quorum is restored";
                     case UNIMPLEMENTED -> "use servers of version 3.6 or later";
-                    case THROTTLEDOP, REQUESTTIMEOUT -> "it is overloaded: try again";
-                    default -> "see the log of the server";
+                    case THROTTLEDOP, REQUESTTIMEOUT -> "the server is overloaded: retry";
+                    default -> "check the server log";
                 };
         boolean effect = what == Code.CONNECTIONLOSS || what == Code.OPERATIONTIMEOUT || what == Code.REQUESTTIMEOUT;
         return new StoreFailure(

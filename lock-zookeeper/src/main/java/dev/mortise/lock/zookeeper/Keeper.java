@@ -48,7 +48,7 @@ final class Keeper {
             });
             sessions.tend(now);
         } catch (RuntimeException e) {
-            LOG.log(Level.WARNING, settings.store() + ": looking after the sessions failed; it is done again", e);
+            LOG.log(Level.WARNING, settings.store() + ": session maintenance failed; retrying", e);
         }
     }
 

@@ -61,7 +61,7 @@ final class Probe {
             throw e.withoutEffect().toException(store, "open");
         } catch (IOException e) {
             throw new LockStoreException(
-                    store, "open: " + e.getMessage(), "see whether the address is right", false, e);
+                    store, "open: " + e.getMessage(), "check the address", false, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new LockStoreException(store, "open: interrupted", "try again", false, e);

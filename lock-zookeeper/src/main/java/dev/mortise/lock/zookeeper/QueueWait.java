@@ -112,7 +112,7 @@ final class QueueWait {
     /** A refusal may be returned only after the node is deleted. */
     private Attempt refused() throws StoreFailure, InterruptedException {
         if (!release.removed(state, end.plus(settings.callTimeout()), true)) {
-            throw Failures.silence("its place in the queue could not be given up");
+            throw Failures.silence("the queue entry could not be removed");
         }
         return Attempt.held(PAUSE);
     }
@@ -153,7 +153,7 @@ final class QueueWait {
                 }
                 if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
                         && settings.context().nanoTime() - session.link().lastAnswer() > settings.callTimeout()) {
-                    throw Failures.silence("no answer for longer than its session lives");
+                    throw Failures.silence("no response for longer than the session timeout");
                 }
                 try {
                     // Wake up regularly to check the session.
@@ -202,8 +202,7 @@ final class QueueWait {
             LOG.log(
                     Level.WARNING,
                     settings.store() + ": " + path
-                            + " belongs to no session, and is in the way of all who wait behind it until"
-                            + " somebody removes it");
+                            + " belongs to no session and blocks all waiters behind it; delete the node");
         }
     }
 
@@ -213,7 +212,7 @@ final class QueueWait {
      */
     private @Nullable Attempt numbersAreUsedUp(Session session) throws StoreFailure, InterruptedException {
         if (!release.removed(state, Deadline.after(settings.callTimeout()), false)) {
-            throw Failures.silence("its place in the queue could not be given up");
+            throw Failures.silence("the queue entry could not be removed");
         }
         Reply reply =
                 sessions.answer(session, session.delete(state.container()), Deadline.after(settings.callTimeout()));

@@ -96,7 +96,7 @@ final class Release {
                 return;
             }
         } catch (StoreFailure e) {
-            LOG.log(Level.DEBUG, "an acquire that nobody waits for any more is not undone yet", e);
+            LOG.log(Level.DEBUG, "an abandoned acquire is not undone yet", e);
         } catch (InterruptedException e) {
             interrupted = true;
         } finally {

@@ -33,9 +33,9 @@ final class RootNode {
                 String found = root.data();
                 if (!found.equals(StoredLayout.FORMAT)) {
                     throw new StoreFailure(
-                            paths.root() + " is of the format '" + Claim.printable(cut(found))
-                                    + "', and this client knows '" + StoredLayout.FORMAT + "' only",
-                            "let all users of this store have the same version of Mortise, or choose another path",
+                            paths.root() + " has the format '" + Claim.printable(cut(found))
+                                    + "', but this client supports '" + StoredLayout.FORMAT + "' only",
+                            "use the same version of Mortise in all clients of this store, or choose another path",
                             false,
                             null);
                 }

@@ -298,7 +298,7 @@ final class Session {
         try {
             handle.removeWatches(path, watcher, WatcherType.Children, true, (code, asked, context) -> {}, null);
         } catch (RuntimeException e) {
-            LOG.log(Level.DEBUG, "a watch that nobody needs stays until its node goes", e);
+            LOG.log(Level.DEBUG, "an unused watch remains until its node is deleted", e);
         }
     }
 

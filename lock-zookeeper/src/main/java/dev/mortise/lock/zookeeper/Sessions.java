@@ -159,7 +159,7 @@ final class Sessions {
             sessions.add(session);
             return session;
         } catch (IOException e) {
-            throw StoreFailure.temporary(String.valueOf(e.getMessage()), "see whether the address is right", false, e);
+            throw StoreFailure.temporary(String.valueOf(e.getMessage()), "check the address", false, e);
         }
     }
 
@@ -167,9 +167,9 @@ final class Sessions {
         if (session.grantedLease() < Math.min(lease, session.lease()) && toldOfLease.compareAndSet(false, true)) {
             LOG.log(
                     Level.WARNING,
-                    settings.store() + ": leases of " + lease / 1_000_000 + " ms were asked for, and are "
+                    settings.store() + ": leases of " + lease / 1_000_000 + " ms were requested, but are limited to "
                             + session.grantedLease() / 1_000_000
-                            + " ms: the servers' longest session (maxSessionTimeout) is "
+                            + " ms: the servers' maximum session timeout (maxSessionTimeout) is "
                             + session.proof().timeout() / 1_000_000 + " ms, and must be twice the lease");
         }
     }

@@ -127,10 +127,10 @@ final class Tls {
             // From TLS 1.3 on a server refuses a client's certificate afterwards.
             return secure.getInputStream().read() < 0
                     ? failures.clientRejected(server, null).describe()
-                    : server + ": TLS connects, but gives no session";
+                    : server + ": TLS connected, but no session was established";
         } catch (SocketTimeoutException e) {
             return done
-                    ? server + ": TLS connects, but gives no session in time"
+                    ? server + ": TLS connected, but no session was established in time"
                     : failures.handshake(server, e).describe();
         } catch (IOException e) {
             return (done ? failures.clientRejected(server, e) : failures.handshake(server, e)).describe();

@@ -186,12 +186,12 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 session.removeUser(1);
             }
         } catch (TimeoutException e) {
-            throw settings.failed("look at", name, Failures.silence("no answer in time"));
+            throw settings.failed("read the holder of", name, Failures.silence("no answer in time"));
         } catch (StoreFailure e) {
-            throw settings.failed("look at", name, e);
+            throw settings.failed("read the holder of", name, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw settings.failed("look at", name, Failures.silence("interrupted"));
+            throw settings.failed("read the holder of", name, Failures.silence("interrupted"));
         }
     }
 

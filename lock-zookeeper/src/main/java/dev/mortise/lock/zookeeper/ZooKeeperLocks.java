@@ -55,7 +55,7 @@ public final class ZooKeeperLocks {
                 .map(login -> new Connector.Login(login.getScheme(), login.getAuth()))
                 .toList();
         if (client.getState() != CuratorFrameworkState.STARTED) {
-            throw new IllegalArgumentException("client must be started, and is " + client.getState());
+            throw new IllegalArgumentException("client must be started, but is " + client.getState());
         }
         CuratorSettings curator;
         try {

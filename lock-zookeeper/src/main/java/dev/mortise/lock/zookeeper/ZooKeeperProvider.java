@@ -26,7 +26,7 @@ public final class ZooKeeperProvider implements BackendProvider {
     private static final Option<Duration> SHORTEST = Option.duration(
             "shortest-lease",
             "1s",
-            "The shortest lease to offer, from 100ms to 60s; where the servers' shortest session is longer, it is that.");
+            "The shortest lease to offer, from 100ms to 60s; raised to the servers' minimum session timeout" + " if that is longer.");
 
     private static final Option<String> ACL = Option.text(
             "acl",
@@ -49,10 +49,10 @@ public final class ZooKeeperProvider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!uri.scheme().equals(SCHEME)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; zookeeper is");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected zookeeper");
         }
         if (uri.hosts().isEmpty()) {
-            throw new IllegalArgumentException("uri names no host, as in zookeeper://host:2181");
+            throw new IllegalArgumentException("uri names no host; expected for example zookeeper://host:2181");
         }
         String hosts = uri.hosts().stream()
                 .map(host -> (host.name().indexOf(':') >= 0 ? "[" + host.name() + "]" : host.name()) + ":"
@@ -63,7 +63,7 @@ public final class ZooKeeperProvider implements BackendProvider {
                     uri.user().isPresent() ? "user is given without a password" : "password is given without a user");
         }
         if (uri.user().map(user -> user.indexOf(':') >= 0).orElse(false)) {
-            throw new IllegalArgumentException("user has a colon, which ends it for ZooKeeper");
+            throw new IllegalArgumentException("user must not contain a colon, which ZooKeeper treats as a separator");
         }
         Duration shortest = uri.get(SHORTEST);
         if (shortest.toMillis() < 100 || shortest.toSeconds() > 60) {
@@ -90,10 +90,10 @@ public final class ZooKeeperProvider implements BackendProvider {
         try {
             PathUtils.validatePath(chroot);
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException("the path of the uri is no path of ZooKeeper: " + e.getMessage(), e);
+            throw new IllegalArgumentException("the path of the uri is not a valid ZooKeeper path: " + e.getMessage(), e);
         }
         if (chroot.equals("/zookeeper") || chroot.startsWith("/zookeeper/")) {
-            throw new IllegalArgumentException("the path of the uri is ZooKeeper's own: " + chroot);
+            throw new IllegalArgumentException("the path of the uri is reserved by ZooKeeper: " + chroot);
         }
         return chroot;
     }

@@ -211,7 +211,7 @@ class ZooKeeperTlsTest {
     @Test
     void aClientWithoutItsCertificateIsTold() {
         refusal("localhost:" + strictPort, "tls", "true", "trust", ca())
-                .contains("localhost:" + strictPort, "certificate of the client", "identity=");
+                .contains("localhost:" + strictPort, "client certificate", "identity=");
         refusal(
                         "localhost:" + strictPort,
                         "tls",
@@ -257,6 +257,6 @@ class ZooKeeperTlsTest {
         }
         assertThat(catchThrowableOfType(
                         IllegalArgumentException.class, () -> open("localhost:" + port, "identity", "x.pem")))
-                .hasMessageContaining("identity means nothing without TLS");
+                .hasMessageContaining("identity requires TLS");
     }
 }
