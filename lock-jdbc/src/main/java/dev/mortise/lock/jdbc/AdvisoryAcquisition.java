@@ -95,7 +95,7 @@ final class AdvisoryAcquisition {
             ClaimState state = claims.getOrCreate(claim);
             // The untimed tryLock ignores interrupts, which would leak a new state.
             if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
-                throw Failures.timeout(dialect, tried, "another call for this claim takes too long", "ask again", true);
+                throw Failures.timeout(dialect, tried, "timed out waiting for another call on this claim", "retry", true);
             }
             try {
                 // It may have been taken out while we waited for the turn.
@@ -116,7 +116,7 @@ final class AdvisoryAcquisition {
             Grant had = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
             Kept kept = renewal.renew(state, key, had, sessions.callEnd());
             if (kept.lease() == Kept.UNKNOWN) {
-                throw Failures.timeout(dialect, tried, "its row cannot be renewed now", "ask again", true);
+                throw Failures.timeout(dialect, tried, "the lock's row cannot be renewed now", "retry", true);
             }
             if (kept.lease() > 0) {
                 return Attempt.granted(claim.granted(Duration.ofMillis(kept.lease()), state.token(), state.since()));
@@ -293,7 +293,7 @@ final class AdvisoryAcquisition {
             throw e;
         } catch (TimeoutException e) {
             session.abort();
-            throw new SQLException("the server gave no answer while it was waited for", "08006", e);
+            throw new SQLException("no answer from the server while waiting for the lock", "08006", e);
         } catch (ExecutionException e) {
             if (e.getCause() instanceof SQLException cause) {
                 throw cause;

@@ -32,7 +32,7 @@ final class AdvisoryRelease {
         if (state != null) {
             if (!takeTurn(state, end)) {
                 throw Failures.timeout(
-                        dialect, "release " + name, "another call for this claim takes too long", "ask again", false);
+                        dialect, "release " + name, "timed out waiting for another call on this claim", "retry", false);
             }
             try {
                 if (state.isGranted()) {

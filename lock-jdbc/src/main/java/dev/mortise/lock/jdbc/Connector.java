@@ -68,7 +68,7 @@ final class Connector {
 
     /** For a driver. A connection that came too late waits for a call for {@code kept}, and is then closed. */
     Connector(Duration kept) {
-        this(kept, 1, "the server did not answer", "check that the server runs, and that no firewall is between");
+        this(kept, 1, "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
     }
 
     private Connector(Duration kept, int attemptsPerCall, String silence, String advice) {
@@ -88,7 +88,7 @@ final class Connector {
                 () -> {
                     Connection connection = driver.connect(url, properties);
                     if (connection == null) {
-                        throw new SQLException("the driver did not take the URL");
+                        throw new SQLException("the driver did not accept the URL");
                     }
                     return connection;
                 },

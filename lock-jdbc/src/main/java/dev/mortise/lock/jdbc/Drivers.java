@@ -41,7 +41,7 @@ final class Drivers {
             }
         }
         throw new Refusal(
-                "no JDBC driver for " + database + " is there"
+                "no JDBC driver for " + database + " was found"
                         + (broken == null ? "" : ", and one cannot be loaded: " + broken),
                 "add " + artifact + " to the class path",
                 broken);

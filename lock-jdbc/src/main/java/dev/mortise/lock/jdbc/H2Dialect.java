@@ -161,25 +161,25 @@ final class H2Dialect extends ServerDialect {
             row.next();
             if (row.getString(1) == null) {
                 throw new Refusal(
-                        "a database in memory is lost with its last connection or its process",
-                        "use a file or an H2 server with one; for tests the in-memory store",
+                        "an in-memory database is lost with its last connection or its process",
+                        "use a database file, directly or through an H2 server; for tests, use the in-memory store",
                         null);
             }
             if (!row.getBoolean(2)) {
                 throw new Refusal(
-                        "this database takes upper and lower case for the same",
-                        "use one without IGNORECASE and without a COLLATION",
+                        "this database compares text case-insensitively",
+                        "use a database without IGNORECASE and without a COLLATION",
                         null);
             }
         }
         if (connection.isReadOnly()) {
-            throw new Refusal("this database is read-only", "use one that takes writes", null);
+            throw new Refusal("this database is read-only", "use a writable database", null);
         }
         if (!usable(connection)) {
             if (again) {
                 throw new Refusal(
                         "the table " + table + " was dropped while it was in use",
-                        "put it back, or stop all programs that use it first",
+                        "restore it, or stop all programs that use it first",
                         null);
             }
             create(connection);
@@ -209,9 +209,8 @@ final class H2Dialect extends ServerDialect {
         } catch (SQLException e) {
             throw e.getErrorCode() == NO_RIGHT
                     ? new Refusal(
-                            "its table " + table + " is not there, and this user may not make it",
-                            "run the statement CREATE TABLE … mortise_lock of the shipped h2.sql there once, and GRANT"
-                                    + " SELECT, INSERT, UPDATE ON " + table + " to the user",
+                            "the table " + table + " does not exist, and this user may not create it",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled h2.sql there" + " once, and GRANT SELECT, INSERT, UPDATE ON " + table + " to the user",
                             null)
                     : e;
         }
@@ -416,8 +415,8 @@ final class H2Dialect extends ServerDialect {
     @Override
     public String what(SQLException e) {
         return switch (e.getErrorCode()) {
-            case 50200, DUPLICATE -> "somebody else kept the row locked for too long";
-            case 40001, 90131 -> "in conflict with other transactions again and again";
+            case 50200, DUPLICATE -> "another transaction kept the row locked for too long";
+            case 40001, 90131 -> "repeated conflicts with other transactions";
             // It adds the statement.
             default ->
                 String.valueOf(e.getMessage())
@@ -435,17 +434,16 @@ final class H2Dialect extends ServerDialect {
             case 50200, 40001, 90131, DUPLICATE ->
                 "look in INFORMATION_SCHEMA.SESSIONS for the transaction that keeps rows of " + table + " locked";
             case 90020 -> "several processes share a database through an H2 server: jdbc:h2:tcp://host/database";
-            case 90146, 90149 -> "make that database, or name another";
+            case 90146, 90149 -> "create that database, or use another";
             case NO_RIGHT -> "GRANT SELECT, INSERT, UPDATE ON " + table + " to the user";
-            case 90079 -> "make that schema, or name another";
+            case 90079 -> "create that schema, or use another";
             case 42122, 21002, 22018 ->
-                "the table " + table + " is not of format " + FORMAT + ", the one this client knows: let all users have"
-                        + " the same version of Mortise, or use another schema";
-            case 90097 -> "use one that takes writes";
+                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " use another schema";
+            case 90097 -> "use a writable database";
             default ->
                 isBroken(e)
-                        ? "check that the database is there, and its server runs and answers at this address"
-                        : "look at what the database says";
+                        ? "check that the database exists, and that its server runs and responds at this address"
+                        : "see the database's error message";
         };
     }
 

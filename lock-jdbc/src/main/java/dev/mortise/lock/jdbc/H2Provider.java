@@ -24,14 +24,14 @@ public final class H2Provider implements BackendProvider {
             "strategy",
             Dialect.TABLE,
             List.of(Dialect.TABLE),
-            "How a lock is kept: table, a row with its end by the database's clock.");
+            "How locks are stored: table (a row that expires by the database's clock).");
 
     private static final Option<String> SCHEMA = Option.text(
-            "schema", "", "The schema of the table, if not PUBLIC; the same for all who shall exclude each other.");
+            "schema", "", "The schema of the table, if not PUBLIC; the same for all clients that share locks.");
 
-    private static final Option<String> USER = Option.text("user", "", "The user of the database.");
+    private static final Option<String> USER = Option.text("user", "", "Database user name.");
 
-    private static final Option<String> PASSWORD = Option.secret("password", "Its password.");
+    private static final Option<String> PASSWORD = Option.secret("password", "Database password.");
 
     /** For {@link java.util.ServiceLoader}. */
     public H2Provider() {}
@@ -49,7 +49,7 @@ public final class H2Provider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!uri.scheme().equals(SCHEME)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + SCHEME + " is");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + SCHEME);
         }
         String schema = uri.get(SCHEMA);
         return TableBackend.open(
@@ -80,14 +80,12 @@ public final class H2Provider implements BackendProvider {
             String upper = url.toUpperCase(Locale.ROOT);
             if (upper.startsWith("JDBC:H2:MEM:")) {
                 throw new IllegalArgumentException(
-                        "a database in memory is lost with its last connection: use a file or an"
-                                + " H2 server, or for tests the in-memory store");
+                        "an in-memory database is lost with its last connection: use a file or an H2" + " server, or for tests the in-memory store");
             }
             if (upper.replace(" ", "").contains(";AUTO_SERVER=TRUE")) {
                 // Killed, such a client takes the last half second of all with it.
                 throw new IllegalArgumentException(
-                        "AUTO_SERVER makes a client the server of the others, whose locks are"
-                                + " lost with it: start an H2 server, and use jdbc:h2:tcp://host/database");
+                        "AUTO_SERVER makes one client the server for the others, whose locks are lost when" + " it exits: start an H2 server, and use jdbc:h2:tcp://host/database");
             }
             if (upper.matches("(?s)JDBC:H2:(TCP|SSL):.*") && !upper.contains("NETWORK_TIMEOUT")) {
                 // H2 ignores setNetworkTimeout, so a dropped connection would keep its place in the pool for good.
@@ -140,7 +138,7 @@ public final class H2Provider implements BackendProvider {
                 case 90011, 90046, 90047, 90088, 90113, 90066 ->
                     new Refusal(
                             "the JDBC URL cannot be read, or has a setting that H2 does not know",
-                            "write it jdbc:h2:tcp://host/database;SETTING=value, or jdbc:h2:/folder/database",
+                            "use the form jdbc:h2:tcp://host/database;SETTING=value, or jdbc:h2:/folder/database",
                             null);
                 default -> e;
             };

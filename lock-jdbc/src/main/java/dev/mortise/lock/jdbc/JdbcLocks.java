@@ -164,8 +164,8 @@ public final class JdbcLocks {
                     default ->
                         throw new LockStoreException(
                                 source.store(),
-                                "open: locks are not kept in " + source.product(),
-                                "give a DataSource of PostgreSQL, MariaDB, MySQL or H2",
+                                "open: unsupported database: " + source.product(),
+                                "use a DataSource for PostgreSQL, MariaDB, MySQL or H2",
                                 false,
                                 null);
                 },

@@ -17,7 +17,7 @@ public final class JdbcProvider implements BackendProvider {
             "strategy",
             Dialect.TABLE,
             List.of(Dialect.TABLE),
-            "How a lock is kept: table, a row with its end by the database's clock.");
+            "How locks are stored: table (a row that expires by the database's clock).");
 
     /** For {@link java.util.ServiceLoader}. */
     public JdbcProvider() {}
@@ -35,16 +35,16 @@ public final class JdbcProvider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!uri.scheme().equals(SQLITE)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + SQLITE + " is");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + SQLITE);
         }
         if (uri.user().isPresent() || uri.password().isPresent()) {
             // Without their values: one of them is a secret.
-            throw new IllegalArgumentException("user and password mean nothing to " + SQLITE
-                    + ": leave them out; who may lock is who may write the file");
+            throw new IllegalArgumentException("user and password do not apply to " + SQLITE
+                    + ": remove them; write permission on the file controls access");
         }
         String strategy = uri.get(STRATEGY);
         if (!strategy.equals(Dialect.TABLE)) {
-            throw new IllegalArgumentException("strategy " + strategy + " is not offered by " + SQLITE);
+            throw new IllegalArgumentException("strategy " + strategy + " is not supported by " + SQLITE);
         }
         return TableBackend.open(new SqliteDialect(uri), context);
     }

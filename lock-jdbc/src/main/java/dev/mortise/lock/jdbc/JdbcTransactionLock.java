@@ -120,8 +120,7 @@ public final class JdbcTransactionLock {
         long nanos = patience.compareTo(Duration.ofNanos(FOREVER)) < 0 ? patience.toNanos() : FOREVER;
         if (transaction.getAutoCommit()) {
             throw new IllegalStateException(
-                    "auto-commit is on: call setAutoCommit(false) before, else the lock would end"
-                            + " with the statement that takes it");
+                    "auto-commit is on: call setAutoCommit(false) first, or the lock would be released as" + " soon as it is acquired");
         }
         long end = System.nanoTime() + nanos;
         String database = transaction.getMetaData().getDatabaseProductName();
@@ -132,8 +131,7 @@ public final class JdbcTransactionLock {
             case "H2" -> h2(transaction, StoredLayout.encode(name), end);
             case "SQLite" ->
                 throw new SQLFeatureNotSupportedException(
-                        "JdbcTransactionLock is not for SQLite, which has one lock for"
-                                + " all writers: begin the transaction by BEGIN IMMEDIATE, and wait by PRAGMA busy_timeout");
+                        "JdbcTransactionLock does not support SQLite, which has one lock for all writers:" + " begin the transaction with BEGIN IMMEDIATE, and set the wait with PRAGMA" + " busy_timeout");
             default ->
                 throw new SQLFeatureNotSupportedException(
                         "JdbcTransactionLock works with PostgreSQL, MariaDB, MySQL and H2, not with " + database);
@@ -148,7 +146,7 @@ public final class JdbcTransactionLock {
      */
     public void acquire(Connection transaction, String name) throws SQLException, InterruptedException {
         if (!tryAcquire(transaction, name, Duration.ofNanos(FOREVER))) {
-            throw new IllegalStateException("146 years were not enough to acquire " + Claim.printable(name));
+            throw new IllegalStateException("timed out after 146 years waiting to acquire " + Claim.printable(name));
         }
     }
 
@@ -166,9 +164,7 @@ public final class JdbcTransactionLock {
             case "read committed", "read uncommitted" -> {}
             default ->
                 throw new IllegalStateException(
-                        "the isolation is " + isolation + ": what is read after the lock could be"
-                                + " from before it; call setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before"
-                                + " the transaction");
+                        "the isolation is " + isolation + ": reads after the lock is acquired could return stale data; call" + " setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the" + " transaction");
         }
     }
 
@@ -191,7 +187,7 @@ public final class JdbcTransactionLock {
             return ByteBuffer.wrap(digest.digest(name.getBytes(StandardCharsets.UTF_8)))
                     .getLong();
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is not available", e);
         }
     }
 
@@ -223,13 +219,12 @@ public final class JdbcTransactionLock {
                 row.next();
                 if (!row.getString(1).startsWith("PostgreSQL ")) {
                     throw new SQLFeatureNotSupportedException(
-                            "JdbcTransactionLock works with PostgreSQL, not with what calls itself so and is "
+                            "JdbcTransactionLock works with PostgreSQL, not with this PostgreSQL-compatible server: "
                                     + row.getString(1));
                 }
                 if (row.getBoolean(2)) {
                     throw new SQLFeatureNotSupportedException(
-                            "this server is a replica, on which a lock excludes nobody"
-                                    + " at the primary: connect to the primary");
+                            "this server is a replica, where a lock does not exclude clients of the" + " primary: connect to the primary");
                 }
                 requireCommittedReads(row.getString(3));
                 lockTimeout = row.getString(4);
@@ -383,7 +378,7 @@ public final class JdbcTransactionLock {
     static SQLException explained(SQLException e, boolean noTable, String ddl) {
         return noTable
                 ? new SQLException(
-                        "the table " + TABLE + " is not there: run its statement CREATE TABLE of the shipped " + ddl
+                        "the table " + TABLE + " does not exist: run its CREATE TABLE statement from the bundled " + ddl
                                 + " once, in the schema of the tables that the transaction changes",
                         e.getSQLState(),
                         e.getErrorCode(),

@@ -21,7 +21,7 @@ final class JdbcUrls {
         UriText url = UriText.of(uri.verbatim());
         url.requireSecretsInPlace();
         if (url.base().matches("(?s).*;.*=.*")) {
-            throw new IllegalArgumentException("the JDBC URL has an option after a semicolon; it is written " + form);
+            throw new IllegalArgumentException("the JDBC URL has an option after a semicolon; expected " + form);
         }
         Matcher authority = HOSTS.matcher(url.base());
         if (!authority.find()) {
@@ -30,7 +30,7 @@ final class JdbcUrls {
         List<String> hosts =
                 Stream.of(authority.group(2).split(",", -1)).map(UriText::strip).toList();
         if (!hosts.stream().allMatch(HOST.asMatchPredicate())) {
-            throw new IllegalArgumentException("the JDBC URL cannot be read at a host or port; it is written " + form
+            throw new IllegalArgumentException("the JDBC URL cannot be read at a host or port; expected " + form
                     + ", with a login in the options user and password");
         }
         return url.withBase(

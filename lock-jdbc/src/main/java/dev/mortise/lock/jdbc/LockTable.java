@@ -39,7 +39,7 @@ record LockTable(String name, boolean create) {
         if (!create) {
             throw new Refusal(
                     "the table " + qualified + " does not exist, and create-table is false",
-                    "create it first, with the statement for " + USUAL_NAME + " in the shipped " + resource,
+                    "create it first, with the statement for " + USUAL_NAME + " in the bundled " + resource,
                     null);
         }
         return Dialect.ddl(resource, USUAL_NAME).replace("EXISTS " + USUAL_NAME, "EXISTS " + qualified);

@@ -162,7 +162,7 @@ class MariaDbDialect extends ServerDialect {
         if (texts == null) {
             String found = database == null ? is.get("DATABASE") : database;
             if (found == null || found.equals("null")) {
-                throw new Refusal("no database is named", "name the one that is to have the table", null);
+                throw new Refusal("no database is selected", "specify the database for the lock table", null);
             }
             database = found;
             texts = new MariaDbSql(
@@ -173,7 +173,7 @@ class MariaDbDialect extends ServerDialect {
             if (again) {
                 throw new Refusal(
                         "the table " + sql.table + " was dropped while it was in use",
-                        "put it back, or stop all programs that use it first",
+                        "restore it, or stop all programs that use it first",
                         null);
             }
             create(connection, sql, end);
@@ -209,38 +209,37 @@ class MariaDbDialect extends ServerDialect {
     static void requireSettings(Map<String, String> is) throws Refusal {
         if (on(is, "WSREP_ON")) {
             throw new Refusal(
-                    "this server is a node of a Galera cluster, where each node has its own clock, session locks and"
-                            + " last word",
+                    "this server is a node of a Galera cluster, where each node has its own clock and" + " session locks, and accepts writes independently",
                     "use a server that is not part of one",
                     null);
         }
         if (!off(is, "READ_ONLY") || on(is, "INNODB_READ_ONLY")) {
             throw Refusal.temporary(
-                    "this server is read-only, as replicas are, and can neither lock nor tell who has",
-                    "name the primary",
+                    "this server is read-only, like a replica, and can neither grant locks nor report their holders",
+                    "connect to the primary",
                     null);
         }
         if (on(is, "SLAVE_RUNNING") || !is.getOrDefault("SLAVES_RUNNING", "0").equals("0")) {
             throw Refusal.temporary(
-                    "this server is a replica of another, and locks taken here exclude nobody there",
-                    "name the primary",
+                    "this server is a replica, and locks acquired here do not exclude clients of the primary",
+                    "connect to the primary",
                     null);
         }
         if (on(is, "TX_READ_ONLY") || on(is, "TRANSACTION_READ_ONLY")) {
             throw new Refusal(
                     "transactions are read-only here",
-                    "set tx_read_only or transaction_read_only to 0, or give a DataSource that may write",
+                    "set tx_read_only or transaction_read_only to 0, or use a writable DataSource",
                     null);
         }
         if (is.containsKey("BEFORE") && is.get("BEFORE").equals(is.get("AFTER"))) {
             throw new Refusal(
-                    "the clock in its statements is not the server's but what a session sets it to (sysdate-is-now)",
+                    "the server runs with sysdate-is-now, so statements use a time that a session can" + " override instead of the server's clock",
                     "start the server without sysdate-is-now",
                     null);
         }
         if (on(is, "LOG_BIN") && is.getOrDefault("BINLOG_FORMAT", "").equals("STATEMENT")) {
             throw new Refusal(
-                    "its binary log cannot take what is committed under READ COMMITTED (binlog_format = STATEMENT)",
+                    "the binary log cannot record writes made under READ COMMITTED (binlog_format = STATEMENT)",
                     "SET GLOBAL binlog_format = 'MIXED', or 'ROW'",
                     null);
         }
@@ -262,14 +261,12 @@ class MariaDbDialect extends ServerDialect {
                 System.getLogger(MariaDbDialect.class.getName())
                         .log(
                                 System.Logger.Level.WARNING,
-                                store() + ": innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite is off, or"
-                                        + " there is a binary log and sync_binlog is not 1, so that a crash may bring"
-                                        + " locks back that were given up, and free others");
+                                store() + ": innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite" + " is off, or there is a binary log and sync_binlog is not 1, so a" + " crash may restore released locks and lose held ones");
             }
         } else if (durable && !nowDurable) {
             throw new Refusal(
                     "innodb_flush_log_at_trx_commit or sync_binlog was changed since this client was opened",
-                    "set them to 1, or open another client, which then promises less",
+                    "set them to 1, or open a new client, which will have weaker guarantees",
                     null);
         }
     }
@@ -297,8 +294,8 @@ class MariaDbDialect extends ServerDialect {
         } catch (SQLException e) {
             throw e.getErrorCode() == 1142 || e.getErrorCode() == 1044
                     ? new Refusal(
-                            "its table " + sql.table + " is not there, and this user may not make it",
-                            "run the statement CREATE TABLE … mortise_lock of the shipped " + ddl() + " there once, and"
+                            "the table " + sql.table + " does not exist, and this user may not create it",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled " + ddl() + " there once, and"
                                     + " GRANT SELECT, INSERT, UPDATE ON " + sql.table + " to the user",
                             null)
                     : e;
@@ -447,9 +444,9 @@ class MariaDbDialect extends ServerDialect {
         }
         return switch (e.getErrorCode()) {
             case 1040 -> "the server has no connection left";
-            case 1213, 1020 -> "in conflict with other transactions again and again";
-            case 1205 -> "somebody else kept the row or the table locked for too long";
-            case 1969 -> "somebody else kept the row or the table locked for too long, or the server is too slow";
+            case 1213, 1020 -> "repeated conflicts with other transactions";
+            case 1205 -> "another transaction kept the row or the table locked for too long";
+            case 1969 -> "another transaction kept the row or the table locked for too long, or the server is too slow";
             default ->
                 String.valueOf(e.getMessage()).replaceAll("\\s+", " ").replaceFirst("^(\\(conn=-?\\d+\\) )+", "");
         };
@@ -465,24 +462,22 @@ class MariaDbDialect extends ServerDialect {
         return switch (e.getErrorCode()) {
             case 1205, 1213, 1020, 1969 ->
                 "look in information_schema.INNODB_TRX for the transaction that keeps rows of " + table + " locked";
-            case 1317 -> "look for who kills statements";
+            case 1317 -> "find out what is killing statements";
             case 1040 -> "raise max_connections";
             case 1203, 1226 -> "raise max_user_connections, or this user's limit";
-            case 1049 -> "make that database, or name another";
+            case 1049 -> "create that database, or use another";
             case 1044, 1142, 1143 ->
                 "GRANT SELECT, INSERT, UPDATE ON " + table
-                        + " to the user; and first, if it is not there, run the statement"
-                        + " CREATE TABLE … mortise_lock of the shipped " + ddl();
-            case 1146 -> "the table was dropped: put it back, or open another client, which makes it";
+                        + " to the user; if the table does not exist, first run the statement CREATE TABLE …" + " mortise_lock from the bundled " + ddl();
+            case 1146 -> "the table was dropped: restore it, or open a new client to recreate it";
             case 1054, 1136, 1364, 1366 ->
-                "the table " + table + " is not of format " + FORMAT + ", the one this client knows: let all users have"
-                        + " the same version of Mortise, or use another database";
-            case 1290, 1836 -> "the server takes no writes now: name the primary";
+                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " use another database";
+            case 1290, 1836 -> "the server is read-only now: connect to the primary";
             case 1665 -> "SET GLOBAL binlog_format = 'MIXED', or 'ROW'";
             default ->
                 isBroken(e)
-                        ? "check that the server runs and answers at this address"
-                        : "look at what the server says, and into its log";
+                        ? "check that the server runs and responds at this address"
+                        : "see the server's error message and its log";
         };
     }
 

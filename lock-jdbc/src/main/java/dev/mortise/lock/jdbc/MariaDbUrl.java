@@ -59,17 +59,16 @@ final class MariaDbUrl implements ServerDialect.Source {
         }
         if (JdbcUrls.countHosts(url) > 1) {
             throw new IllegalArgumentException(
-                    "a URL of " + product + " must name one host: the driver would use any that"
-                            + " responds, and two that take writes give two holders. Use one address that leads to the primary");
+                    "a URL of " + product + " must name one host: the driver would use any that responds, and two writable" + " hosts can give a lock two holders. Use one address that leads to the primary");
         }
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
             throw new IllegalArgumentException("a URL of " + product
-                    + " has no user and password before its host: give them in" + " the options user and password");
+                    + " must not have user and password before its host: use the options user and password");
         }
         int path = url.indexOf('/', prefix.length() + 2);
         if (path < 0 || path == url.length() - 1) {
-            throw new IllegalArgumentException("the URL of " + product + " names no database; it is written " + form);
+            throw new IllegalArgumentException("the URL of " + product + " names no database; expected " + form);
         }
     }
 
@@ -109,14 +108,13 @@ final class MariaDbUrl implements ServerDialect.Source {
             case 1045, 1698 ->
                 new Refusal(
                         "the server does not accept this user with this password",
-                        "check the options user and password, or password-file; and whether this user"
-                                + " is to have TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
+                        "check the options user and password, or password-file; and whether this user" + " requires TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
                                 + ") or a certificate",
                         null);
             case 1130 ->
                 new Refusal(
-                        "the server lets nobody in from this host",
-                        "make the user for this host, as in CREATE USER app@'%'",
+                        "the server does not accept connections from this host",
+                        "create the user for this host, as in CREATE USER app@'%'",
                         null);
             case 1044 ->
                 new Refusal(
@@ -128,7 +126,7 @@ final class MariaDbUrl implements ServerDialect.Source {
                 for (Throwable cause = e; cause != null; cause = cause.getCause()) {
                     if (cause instanceof SSLException && !isCutOff(cause)) {
                         yield new Refusal(
-                                "the server's certificate is not trusted, or TLS with it fails otherwise ("
+                                "the server's certificate is not trusted, or TLS failed for another reason ("
                                         + cause.getMessage() + ")",
                                 "check the driver's options sslMode, "
                                         + (mysql
@@ -139,7 +137,7 @@ final class MariaDbUrl implements ServerDialect.Source {
                     }
                 }
                 if (message.startsWith("error parsing url") || message.contains("jdbc:mysql:")) {
-                    yield new Refusal("the JDBC URL cannot be read", "write it " + form, null);
+                    yield new Refusal("the JDBC URL cannot be read", "use the form " + form, null);
                 }
                 yield e;
             }

@@ -35,7 +35,7 @@ interface NamedLocks extends AdvisoryDialect {
             throw NamedSession.proxied();
         }
         if (row[0] == null) {
-            throw new SQLException("the server could not tell whether it has given the lock", "70100", 1317);
+            throw new SQLException("the server did not report whether it granted the lock", "70100", 1317);
         }
         return ((Number) row[0]).longValue() == 1;
     }

@@ -30,9 +30,8 @@ record NamedSession(Dialect.Session session, long id, boolean prepared) implemen
 
     static Refusal proxied() {
         return new Refusal(
-                "a proxy is between, which may lend out the server's sessions: a lock of a session would be left behind in"
-                        + " one",
-                "connect past it, or take strategy=table",
+                "proxy detected: advisory locks need a direct connection, because a proxy may share server" + " sessions between clients",
+                "connect directly, or use strategy=table",
                 null);
     }
 

@@ -45,7 +45,7 @@ abstract class PlainSession implements Dialect.Session {
     static Refusal transactionOpen(@Nullable SQLException cause) {
         return new Refusal(
                 "the DataSource gave a connection with a transaction open in it",
-                "give a pool that lends each connection to one borrower at a time, without uncommitted writes",
+                "use a pool that lends each connection to one borrower at a time, without uncommitted writes",
                 cause);
     }
 

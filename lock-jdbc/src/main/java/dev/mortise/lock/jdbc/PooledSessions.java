@@ -27,7 +27,7 @@ final class PooledSessions implements SessionSource {
     private final ServerDialect dialect;
     private final Duration callTimeout;
     private final Connector borrower = Connector.forPool(
-            "the server did not answer", "check that the server runs, and that no firewall is between");
+            "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
 
     /** Released by every borrower, so that connections are only attempted for callers. */
     private final Semaphore demand = new Semaphore(0);

@@ -168,18 +168,16 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
 
     private static Refusal unproven(SQLException e) {
         return Refusal.temporary(
-                "a proxy is between, and it could not be found out whether it keeps a session together, for which two"
-                        + " connections at once are needed: "
+                "proxy detected, and the check of its pool mode, which needs two connections at once, failed: "
                         + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
-                "connect past it, or let it have pool_mode=session and room for this client, or take strategy=table",
+                "connect directly, or set pool_mode=session with enough connections for this client, or use" + " strategy=table",
                 e);
     }
 
     private static Refusal pooled(@Nullable SQLException e) {
         return new Refusal(
-                "a proxy is between that lends out the server's sessions for a transaction each (as PgBouncer does with"
-                        + " pool_mode=transaction): a lock of a session would be left behind in it",
-                "connect past it, or let it have pool_mode=session for this role, or take strategy=table",
+                "transaction-pooling proxy detected (such as PgBouncer with pool_mode=transaction): an" + " advisory lock would stay behind in a shared server session",
+                "connect directly, or set pool_mode=session for this role, or use strategy=table",
                 e);
     }
 

@@ -200,24 +200,23 @@ class PostgresDialect extends ServerDialect {
                 row.next();
                 if (!row.getString(11).startsWith("PostgreSQL ")) {
                     throw new Refusal(
-                            "the server speaks as PostgreSQL does, and is another: "
+                            "the server uses the PostgreSQL protocol but is not PostgreSQL: "
                                     + row.getString(11).split("[ ,]", 2)[0],
-                            "give one of PostgreSQL, whose locks are locks",
+                            "use a PostgreSQL server; locks on other servers may not be exclusive",
                             null);
                 }
                 if (row.getBoolean(1)) {
                     throw Refusal.temporary(
-                            "this server is a replica, which can neither lock nor tell who has",
-                            "name the primary; with several hosts in the URL add targetServerType=primary",
+                            "this server is a replica, which can neither grant locks nor report their holders",
+                            "connect to the primary; with several hosts in the URL add targetServerType=primary",
                             null);
                 }
                 if (row.getString(2).equals("on")) {
                     throw new Refusal(
                             "transactions are read-only here",
                             source.own()
-                                    ? "use a server that takes writes"
-                                    : "ALTER ROLE … SET default_transaction_read_only = off, or give a DataSource that"
-                                            + " may write",
+                                    ? "use a writable server"
+                                    : "ALTER ROLE … SET default_transaction_read_only = off, or use a" + " writable DataSource",
                             null);
                 }
                 if (row.getInt(4) < OLDEST) {
@@ -243,7 +242,7 @@ class PostgresDialect extends ServerDialect {
                 usable = row.getBoolean(9);
                 if (!row.getBoolean(10)) {
                     throw new Refusal(
-                            "there is no schema " + quoted, "make it, or name another in the option schema", null);
+                            "there is no schema " + quoted, "create it, or set the option schema to another schema", null);
                 }
             }
         }
@@ -251,7 +250,7 @@ class PostgresDialect extends ServerDialect {
             if (again) {
                 throw new Refusal(
                         "the table " + table + " was dropped while it was in use",
-                        "put it back, or stop all programs that use it first",
+                        "restore it, or stop all programs that use it first",
                         null);
             }
             create(connection, end);
@@ -284,13 +283,12 @@ class PostgresDialect extends ServerDialect {
                 System.getLogger(PostgresDialect.class.getName())
                         .log(
                                 System.Logger.Level.WARNING,
-                                store() + ": fsync, full_page_writes or synchronous_commit is off, so that a crash of"
-                                        + " the server may bring locks back that were given up, and free others");
+                                store() + ": fsync, full_page_writes or synchronous_commit is off, so a" + " server crash may restore released locks and lose held ones");
             }
         } else if (durable && !nowDurable) {
             throw new Refusal(
                     "fsync or full_page_writes was switched off since this client was opened",
-                    "switch them on, or open another client, which then promises less",
+                    "switch them on, or open a new client, which will have weaker guarantees",
                     null);
         }
     }
@@ -306,10 +304,8 @@ class PostgresDialect extends ServerDialect {
                 if (!raced || System.nanoTime() - end > 0) {
                     throw state(e).equals("42501")
                             ? new Refusal(
-                                    "its table is not there, and this role may not make one in the schema " + quoted,
-                                    "run the statement CREATE TABLE … mortise_lock of the shipped postgresql.sql in"
-                                            + " that schema once, and GRANT SELECT, INSERT, UPDATE on it; or name"
-                                            + " another schema in the option schema",
+                                    "the lock table does not exist, and this role may not create it in the schema " + quoted,
+                                    "run the statement CREATE TABLE … mortise_lock from the bundled" + " postgresql.sql in that schema once, and GRANT SELECT, INSERT, UPDATE" + " on it; or set the option schema to another schema",
                                     e)
                             : e;
                 }
@@ -412,8 +408,8 @@ class PostgresDialect extends ServerDialect {
     public String what(SQLException e) {
         return switch (state(e)) {
             case "53300" -> "the server has no connection left for this role";
-            case "40001", "40P01" -> "in conflict with other transactions again and again";
-            case "55P03" -> "somebody else kept the row or the table locked for too long";
+            case "40001", "40P01" -> "repeated conflicts with other transactions";
+            case "55P03" -> "another transaction kept the row or the table locked for too long";
             default -> String.valueOf(e.getMessage()).replaceAll("\\s+", " ");
         };
     }
@@ -430,20 +426,19 @@ class PostgresDialect extends ServerDialect {
             case "57014" ->
                 "raise statement_timeout for this role, or look in pg_stat_activity for what keeps the server busy";
             case "53300" -> "raise max_connections, or the limit of this role or database";
-            case "3D000" -> "make that database, or name another";
+            case "3D000" -> "create that database, or use another";
             case "42501" ->
                 "GRANT SELECT, INSERT, UPDATE ON " + table + ", and USAGE ON SCHEMA " + quoted + ", to the role";
-            case "42P01" -> "the table was dropped: put it back, or open another client, which makes it";
+            case "42P01" -> "the table was dropped: restore it, or open a new client to recreate it";
             case "42703", "42P10", "42804", "42883" ->
-                "the table " + table + " is not of format " + FORMAT + ", the one this client knows: let"
-                        + " all users have the same version of Mortise, or name another schema in the option schema";
-            case "25006" -> "the server takes no writes now: name the primary";
+                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " set the option schema to another schema";
+            case "25006" -> "the server is read-only now: connect to the primary";
             case "26000", "42P05" ->
-                "a proxy that pools transactions is between: add prepareThreshold=0 to the URL, or connect past it";
+                "a transaction-pooling proxy is in use: add prepareThreshold=0 to the URL, or connect directly";
             default ->
                 state.startsWith("08") || state.startsWith("57P")
-                        ? "check that the server runs and answers at this address"
-                        : "look at what the server says, and into its log";
+                        ? "check that the server runs and responds at this address"
+                        : "see the server's error message and its log";
         };
     }
 

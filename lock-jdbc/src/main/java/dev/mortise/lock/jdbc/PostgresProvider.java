@@ -19,7 +19,7 @@ public final class PostgresProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:postgresql";
 
     private static final Option<String> SCHEMA =
-            Option.text("schema", "public", "The schema of the table; the same for all who shall exclude each other.");
+            Option.text("schema", "public", "The schema of the table; the same for all clients that share locks.");
 
     /** For {@link java.util.ServiceLoader}. */
     public PostgresProvider() {}

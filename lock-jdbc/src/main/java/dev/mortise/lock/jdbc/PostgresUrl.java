@@ -42,8 +42,7 @@ final class PostgresUrl implements ServerDialect.Source {
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
-            throw new IllegalArgumentException("a URL of PostgreSQL has no user and password before its host: give them"
-                    + " in the options user and password");
+            throw new IllegalArgumentException("a URL of PostgreSQL must not have user and password before its host: use the options" + " user and password");
         }
     }
 
@@ -80,7 +79,7 @@ final class PostgresUrl implements ServerDialect.Source {
         if (!driver.acceptsURL(url)) {
             // It would show the URL.
             throw new IllegalArgumentException(
-                    "the JDBC URL cannot be read; it is written jdbc:postgresql://host:port/database?option=value");
+                    "the JDBC URL cannot be read; expected jdbc:postgresql://host:port/database?option=value");
         }
         try {
             return connector.connect(driver, url, properties, nanos);
@@ -105,9 +104,8 @@ final class PostgresUrl implements ServerDialect.Source {
                         null);
             case "28000" ->
                 new Refusal(
-                        "the server does not let this user in from here",
-                        "check the option user and the server's pg_hba.conf: whether it demands TLS (sslmode=verify-full in"
-                                + " the URL), or a certificate of the client (sslcert and sslkey)",
+                        "the server does not accept this user from this host",
+                        "check the option user and the server's pg_hba.conf: whether it requires TLS" + " (sslmode=verify-full in the URL), or a client certificate (sslcert and sslkey)",
                         null);
             case "42501" ->
                 new Refusal(
@@ -124,14 +122,13 @@ final class PostgresUrl implements ServerDialect.Source {
             if (handshake && each instanceof GeneralSecurityException) {
                 return new Refusal(
                         "the server's certificate is not trusted (" + each.getMessage() + ")",
-                        "name the certificate of its authority in the URL: sslrootcert=/path/of/a/file.crt",
+                        "set its CA certificate in the URL: sslrootcert=/path/to/file.crt",
                         null);
             }
             if (handshake && each.getCause() == null) {
                 return Refusal.temporary(
                         "TLS with the server failed (" + each.getMessage() + ")",
-                        "check that the server trusts the certificate of this client (sslcert and sslkey in the URL), and"
-                                + " that both sides speak the same versions of TLS",
+                        "check that the server trusts the certificate of this client (sslcert and sslkey in" + " the URL), and that both sides support the same TLS versions",
                         null);
             }
         }
@@ -144,25 +141,25 @@ final class PostgresUrl implements ServerDialect.Source {
         }
         if (state.equals("08004") && String.valueOf(e.getMessage()).contains("SSL")) {
             return new Refusal(
-                    "the server does not speak TLS", "let it (ssl = on), or leave sslmode out of the URL", null);
+                    "the server does not support TLS", "enable TLS on the server (ssl = on), or remove sslmode from the URL", null);
         }
         if (state.equals("08004")) {
             return new Refusal(
-                    "the server demands a password, or a way to prove who one is that the driver does not know",
-                    "give the options user and password, or password-file",
+                    "the server requires a password, or an authentication method that the driver does not support",
+                    "set the options user and password, or password-file",
                     null);
         }
         if (String.valueOf(e.getMessage()).contains("HostnameVerifier")) {
             return new Refusal(
-                    "the server's certificate is one of another host",
-                    "name the host in the URL as its certificate does",
+                    "the server's certificate is for another host",
+                    "use a host name that the certificate lists",
                     null);
         }
         StackTraceElement[] thrown = e.getStackTrace();
         if (thrown.length > 0 && thrown[0].getClassName().startsWith("org.postgresql.ssl.")) {
             return new Refusal(
-                    "TLS cannot begin: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
-                    "check sslrootcert, sslcert and sslkey in the URL: the files, who may read them, and pemKeyAlgorithm",
+                    "TLS setup failed: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
+                    "check sslrootcert, sslcert and sslkey in the URL: the files, their permissions, and" + " pemKeyAlgorithm",
                     e);
         }
         return e;

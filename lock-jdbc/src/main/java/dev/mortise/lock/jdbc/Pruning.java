@@ -40,7 +40,7 @@ record Pruning(String boundary, String delete) {
                             .findFirst()
                             .orElse(StoredLayout.END));
             deleted += connections.uninterrupted(
-                    "prune (which needs the DELETE right)",
+                    "prune (which needs the DELETE privilege)",
                     TableConnections.Effect.WRITE,
                     (db, since) -> db.update(delete, from, upTo, unusedFor.toMillis()));
             after = upTo;

@@ -43,9 +43,9 @@ final class Row {
             throw new LockStoreException(
                     dialect.store(),
                     tried + ": its row has format " + format + " and strategy " + strategy
-                            + ", and this client knows format " + Dialect.FORMAT + " and strategy " + Dialect.TABLE
+                            + ", but this client supports format " + Dialect.FORMAT + " and strategy " + Dialect.TABLE
                             + " or " + Dialect.ADVISORY,
-                    "let all users of this store have the same version of Mortise",
+                    "use the same version of Mortise in all clients of this store",
                     false,
                     null);
         }

@@ -91,8 +91,8 @@ abstract class ServerDialect implements Dialect {
                 String found = session.connection.getMetaData().getDatabaseProductName();
                 if (!found.equals(product())) {
                     throw new Refusal(
-                            "the DataSource leads to " + found + ", not to " + product(),
-                            "give one of " + product(),
+                            "the DataSource connects to " + found + ", not to " + product(),
+                            "use a DataSource for " + product(),
                             null);
                 }
             }

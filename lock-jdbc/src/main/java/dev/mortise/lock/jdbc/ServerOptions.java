@@ -10,7 +10,7 @@ final class ServerOptions {
             "strategy",
             Dialect.ADVISORY,
             List.of(Dialect.ADVISORY, Dialect.TABLE),
-            "How a lock is kept: advisory, a row with the server's own lock as a queue in front of it; or table, a row alone.");
+            "How locks are stored: advisory (a row, with waiters queued on the server's advisory lock) or" + " table (a row only).");
 
     static final Option<Integer> SESSIONS = Option.number(
             "sessions",
@@ -20,19 +20,19 @@ final class ServerOptions {
             "With strategy=advisory: how many locks and waits use the server's queue, on a session each. Further ones"
                     + " use the row alone, over up to " + AdvisoryBackend.ROW_SESSIONS + " more sessions.");
 
-    static final Option<String> USER = Option.text("user", "", "The user at the server.");
-    static final Option<String> PASSWORD = Option.secret("password", "Its password.");
+    static final Option<String> USER = Option.text("user", "", "Database user name.");
+    static final Option<String> PASSWORD = Option.secret("password", "Database password.");
 
     private ServerOptions() {}
 
     /** Checks the scheme and the options, and returns whether the strategy is advisory. */
     static boolean isAdvisory(StoreUri uri, String scheme) {
         if (!uri.scheme().equals(scheme)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not served; " + scheme + " is");
+            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + scheme);
         }
         boolean advisory = uri.get(STRATEGY).equals(Dialect.ADVISORY);
         if (!advisory && uri.options().containsKey(SESSIONS.name())) {
-            throw new IllegalArgumentException("option sessions means nothing to strategy=table: leave it out");
+            throw new IllegalArgumentException("option sessions does not apply to strategy=table: remove it");
         }
         return advisory;
     }

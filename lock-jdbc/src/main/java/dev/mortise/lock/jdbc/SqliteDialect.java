@@ -154,7 +154,7 @@ final class SqliteDialect implements Dialect {
         if (name.isEmpty() || name.startsWith(":") || name.startsWith("file:")) {
             throw new IllegalArgumentException(
                     "the store must be a file, given by its path as in jdbc:sqlite:/folder/file.db, not '" + name
-                            + "': a database in memory excludes nobody, and a file: URI can switch locking off");
+                            + "': an in-memory database is not shared with other processes, and a file: URI" + " can disable locking");
         }
         file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
     }
@@ -214,8 +214,8 @@ final class SqliteDialect implements Dialect {
             String before = file.identity();
             if (before != null && LOST.contains(before)) {
                 throw new Refusal(
-                        "its companion -wal or -shm was deleted while this program used it",
-                        "start this program anew: SQLite cannot take the file up again in this process",
+                        "the -wal or -shm file was deleted while this program used it",
+                        "restart this program: SQLite cannot reopen the file in this process",
                         null);
             }
             Connection connection = connect(driver, again);
@@ -239,7 +239,7 @@ final class SqliteDialect implements Dialect {
             }
         }
         throw new Refusal(
-                "the file was replaced again and again while it was opened",
+                "the file was replaced repeatedly while it was being opened",
                 "find the program that moves or deletes " + file,
                 null);
     }
@@ -278,7 +278,7 @@ final class SqliteDialect implements Dialect {
             }
         }
         if (connection == null) {
-            throw new SQLException("the driver did not take the URL");
+            throw new SQLException("the driver did not accept the URL");
         }
         return connection;
     }
@@ -287,9 +287,8 @@ final class SqliteDialect implements Dialect {
         String folder = System.getProperty("org.sqlite.tmpdir", System.getProperty("java.io.tmpdir"));
         return new Refusal(
                 "SQLite's native library for " + System.getProperty("os.name") + " on " + System.getProperty("os.arch")
-                        + " cannot be loaded by way of the folder " + folder,
-                "that folder must be writable, with some free space, and must allow programs (no noexec mount); name"
-                        + " another with the JVM option -Dorg.sqlite.tmpdir=FOLDER",
+                        + " cannot be loaded from the folder " + folder,
+                "that folder must be writable, with some free space, and must allow execution (no noexec" + " mount); choose another with the JVM option -Dorg.sqlite.tmpdir=FOLDER",
                 cause);
     }
 
@@ -301,8 +300,8 @@ final class SqliteDialect implements Dialect {
                 String answer = one(statement, "PRAGMA " + name, 1);
                 if (!setting.getValue()[1].equalsIgnoreCase(answer)) {
                     throw new Refusal(
-                            "SQLite does not take " + name + " = " + setting.getValue()[0] + " here; it says " + answer,
-                            "take that out of the URL, and use a file on a local disk",
+                            "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports " + answer,
+                            "remove that setting from the URL, and use a file on a local disk",
                             null);
                 }
             }
@@ -320,9 +319,9 @@ final class SqliteDialect implements Dialect {
         } catch (SQLException e) {
             if (e.getErrorCode() == Code.ERROR) {
                 throw new Refusal(
-                        "its table " + table + " is not of format " + FORMAT + ", the one this client knows ("
+                        "the table " + table + " is not in format " + FORMAT + ", which this client requires ("
                                 + e.getMessage() + ")",
-                        "let all users of this store have the same version of Mortise, or name another file",
+                        "use the same version of Mortise in all clients of this store, or use another file",
                         e);
             }
             throw e;
@@ -334,7 +333,7 @@ final class SqliteDialect implements Dialect {
         try (Statement statement = connection.createStatement()) {
             String path = one(statement, "PRAGMA database_list", 3);
             if (path == null || path.isEmpty()) {
-                throw new Refusal("the database is not in a file", "name a file: others are excluded by it", null);
+                throw new Refusal("the database is not in a file", "use a database file: locks are shared through it", null);
             }
             return Path.of(path);
         }
@@ -430,16 +429,15 @@ final class SqliteDialect implements Dialect {
             case Code.BUSY, Code.LOCKED, Code.PROTOCOL ->
                 "find the program that keeps a write transaction open in " + file;
             case Code.PERM, Code.READONLY, Code.CANTOPEN ->
-                "let this user write the file " + file + ", its companions -wal and -shm, and its folder";
-            case Code.FULL -> "make room on the disk of " + file.folder();
+                "give this user write access to the file " + file + ", its -wal and -shm files, and its folder";
+            case Code.FULL -> "free space on the disk of " + file.folder();
             case Code.IOERR ->
                 "look for a full or broken disk under " + file.folder()
-                        + "; if its companion -wal or -shm was deleted, stop all programs that use it";
-            case Code.NOTADB -> "name a file that is an SQLite database, or one that does not exist yet";
+                        + "; if the -wal or -shm file was deleted, stop all programs that use it";
+            case Code.NOTADB -> "use an SQLite database file, or a file that does not exist yet";
             case Code.CORRUPT ->
-                "stop all programs that use " + file + ", and move it and its companions -wal and -shm"
-                        + " away or restore them";
-            default -> "look at what SQLite says, and at who else uses " + file;
+                "stop all programs that use " + file + ", then move away or restore it and its -wal and -shm files";
+            default -> "see SQLite's error message, and check what else uses " + file;
         };
     }
 
@@ -515,8 +513,7 @@ final class SqliteDialect implements Dialect {
             if (!String.valueOf(now).startsWith(mine + " ")) {
                 throw new Refusal(
                         "two class loaders of this JVM have loaded SQLite, and their locks do not exclude each other",
-                        "put sqlite-jdbc into one class loader above both; an application that is unloaded must close"
-                                + " its client",
+                        "put sqlite-jdbc into a common parent class loader; an application that is unloaded" + " must close its client",
                         null);
             }
             return new Copy(key);
@@ -579,7 +576,7 @@ final class SqliteDialect implements Dialect {
             if (!identity.equals(file.identity())) {
                 throw new Refusal(
                         "the file was deleted, moved or replaced while it was in use",
-                        "leave " + file + " in its place; put it back, or stop all programs that use it first",
+                        "leave " + file + " in its place; restore it, or stop all programs that use it first",
                         null);
             }
             if (!Objects.equals(companions[0], StoreFile.identity(real + "-wal"))
@@ -587,8 +584,8 @@ final class SqliteDialect implements Dialect {
                 companionsGone = true;
                 LOST.add(identity);
                 throw new Refusal(
-                        "its companion -wal or -shm was deleted, moved or replaced while it was in use",
-                        "leave them beside " + file + ": they are a part of it",
+                        "the -wal or -shm file was deleted, moved or replaced while it was in use",
+                        "leave them beside " + file + ": they are part of the database",
                         null);
             }
         }

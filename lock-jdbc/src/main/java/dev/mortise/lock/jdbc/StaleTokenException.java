@@ -34,7 +34,7 @@ public final class StaleTokenException extends RuntimeException {
         return TokenEpochs.withoutEpoch(newest) / 1000 > TokenEpochs.withoutEpoch(token)
                 ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data; if so, "
                         + remedy
-                : "the lock was taken by somebody else since. If new leases fail too, the locks have moved to another store, or the store lost its data: "
+                : "another owner has since acquired the lock. If new leases fail too, the locks have moved to" + " another store, or the store lost its data: "
                         + remedy;
     }
 

@@ -69,7 +69,7 @@ final class StoreFile {
                     ? path.toRealPath()
                     : folder().toRealPath().resolve(String.valueOf(path.getFileName()));
         } catch (IOException e) {
-            throw new Refusal("the file cannot be looked at: " + e, "let this user enter " + folder(), e);
+            throw new Refusal("the file's attributes cannot be read: " + e, "give this user access to " + folder(), e);
         }
     }
 
@@ -77,29 +77,29 @@ final class StoreFile {
     void requireUsable(boolean again) throws SQLException {
         try {
             if (!Files.readAttributes(folder(), BasicFileAttributes.class).isDirectory()) {
-                throw new Refusal(folder() + " is no folder", "name a file in a folder", null);
+                throw new Refusal(folder() + " is not a folder", "use the path of a file in a folder", null);
             }
         } catch (NoSuchFileException e) {
-            throw new Refusal("the folder " + folder() + " does not exist", "make it: mkdir -p " + quoted(folder()), e);
+            throw new Refusal("the folder " + folder() + " does not exist", "create it: mkdir -p " + quoted(folder()), e);
         } catch (IOException e) {
             throw new Refusal(
-                    "the folder " + folder() + " cannot be entered: " + e, "let this user enter and write it", e);
+                    "the folder " + folder() + " cannot be accessed: " + e, "give this user write and execute permission on it", e);
         }
         if (Files.isDirectory(path)) {
-            throw new Refusal(path + " is a folder", "name a file in it", null);
+            throw new Refusal(path + " is a folder", "use the path of a file in it", null);
         }
         boolean leftLog = size(Path.of(path + "-wal")) > 0;
         boolean gone = size(path) <= 0;
         if (gone && again) {
             throw new Refusal(
-                    "the file is gone, which was there before",
-                    "put " + path + " back; or open the store anew, which makes an empty one",
+                    "the file no longer exists",
+                    "put " + path + " back; or reopen the store, which creates an empty file",
                     null);
         }
         if (gone && leftLog) {
             // SQLite would delete that log, and with it the last commits of a file that was only moved away.
             throw new Refusal(
-                    "the file is missing or empty, but its companion -wal is there",
+                    "the file is missing or empty, but its -wal file exists",
                     "put " + path + " back where it was; or remove " + path + "-wal if its data is not wanted",
                     null);
         }
@@ -112,15 +112,14 @@ final class StoreFile {
                         null);
             }
         } catch (IOException e) {
-            throw new Refusal("the type of its file system cannot be told: " + e, "look at the disk", e);
+            throw new Refusal("the type of its file system cannot be determined: " + e, "check the disk", e);
         }
         requireOneName();
         Path mounts = Path.of("/proc/self/mountinfo");
         if (Files.exists(mounts) && isMountPoint(mounts, real())) {
             // As with two names: the companions lie beside the mount here, and beside the original elsewhere.
             throw new Refusal(
-                    "the file itself is a mount (as of a container), so that its companions -wal and -shm are not shared"
-                            + " with it",
+                    "the file itself is a mount point (as in a container), so its -wal and -shm files are not shared",
                     "mount the folder that it is in",
                     null);
         }
@@ -175,11 +174,11 @@ final class StoreFile {
                     && links > 1) {
                 throw new Refusal(
                         "the file has " + links + " names (hard links), and locks under one are not seen under another",
-                        "remove the other names, or name a file that has one",
+                        "remove the other hard links, or use a file that has none",
                         null);
             }
         } catch (IOException e) {
-            throw new Refusal("the file cannot be looked at: " + e, "leave " + path + " in its place", e);
+            throw new Refusal("the file's attributes cannot be read: " + e, "leave " + path + " in its place", e);
         }
     }
 
@@ -202,7 +201,7 @@ final class StoreFile {
         } catch (NoSuchFileException e) {
             return null;
         } catch (IOException e) {
-            throw new Refusal("the file cannot be looked at: " + e, "leave " + path + " in its place", e);
+            throw new Refusal("the file's attributes cannot be read: " + e, "leave " + path + " in its place", e);
         }
     }
 

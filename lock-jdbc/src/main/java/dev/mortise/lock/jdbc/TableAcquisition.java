@@ -93,7 +93,7 @@ final class TableAcquisition {
 
     Optional<Grant> adopt(Grant held, Claim heir) {
         if (!held.name().equals(heir.name())) {
-            throw new IllegalArgumentException("heir must be of the same name: " + heir + ", not " + held.claim());
+            throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
         long lease = Dialect.leaseMillis(dialect, heir);
         String name = StoredLayout.encode(heir.name());

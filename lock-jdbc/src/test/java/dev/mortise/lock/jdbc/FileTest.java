@@ -167,9 +167,9 @@ class FileTest {
         LockBackend a = store.client();
         Grant grant = granted(a, claim("n"));
         Files.delete(Path.of(store.file + companion));
-        refused(() -> a.renew(List.of(grant)), true, companion, "part of it");
-        refused(() -> a.renew(List.of(grant)), false, "start this program anew");
-        refused(store::client, false, "start this program anew");
+        refused(() -> a.renew(List.of(grant)), true, companion, "part of the database");
+        refused(() -> a.renew(List.of(grant)), false, "restart this program");
+        refused(store::client, false, "restart this program");
         try (Child child = Child.start(List.of(), Contender.class, "child", "1", store.adminUrl())) {
             String first = child.line(30_000);
             if (companion.equals("-shm")) {
@@ -368,7 +368,7 @@ class FileTest {
             bytes[i] = (byte) (i * 31);
         }
         Files.write(store.file, bytes);
-        refused(store::client, false, "malformed", "move it");
+        refused(store::client, false, "malformed", "move away or restore it");
     }
 
     @ParameterizedTest
@@ -443,7 +443,7 @@ class FileTest {
                 held = granted(full, claim(name));
             } catch (LockStoreException e) {
                 assertThat(e.mayHaveTakenEffect()).isFalse();
-                assertThat(e).hasMessageContainingAll("full", "make room", folder.toString());
+                assertThat(e).hasMessageContainingAll("full", "free space", folder.toString());
                 refusedName = name;
             }
         }

@@ -145,26 +145,26 @@ class H2ProviderTest {
     void refused() throws Exception {
         assertThatThrownBy(() -> open("jdbc:h2:mem:x;DB_CLOSE_DELAY=-1", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining("in memory");
+                .hasMessageContaining("in-memory database");
         assertThatThrownBy(() -> open("jdbc:h2:" + folder.resolve("f") + ";AUTO_SERVER=TRUE", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("jdbc:h2:tcp://");
         assertThatThrownBy(() -> open(store.url.replaceAll("/d\\d+$", "/mem:x"), Map.of("user", "sa")))
                 .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("in memory");
+                .hasMessageContaining("in-memory database");
         String ignoring = "jdbc:h2:" + folder.resolve("i");
         try (Connection connection = DriverManager.getConnection(ignoring, "sa", "");
                 Statement statement = connection.createStatement()) {
             statement.execute("SET COLLATION ENGLISH STRENGTH PRIMARY");
             assertThatThrownBy(() -> open(ignoring, Map.of("user", "sa")))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("upper and lower case");
+                    .hasMessageContaining("case-insensitively");
         }
         JdbcDataSource memory = new JdbcDataSource();
         memory.setURL("jdbc:h2:mem:y;DB_CLOSE_DELAY=-1");
         assertThatThrownBy(() -> JdbcLocks.table(memory))
                 .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("in memory");
+                .hasMessageContaining("in-memory database");
     }
 
     /** A wrong password, a setting that H2 does not know, a password twice: said without showing it. */
@@ -225,7 +225,7 @@ class H2ProviderTest {
                     .hasMessageContaining("format 1");
             assertThatThrownBy(() -> open(store.url, Map.of("user", "sa", "schema", "nosuch")))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("make that schema");
+                    .hasMessageContaining("create that schema");
         }
     }
 

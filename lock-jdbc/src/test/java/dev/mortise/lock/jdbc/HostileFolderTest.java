@@ -99,7 +99,7 @@ class HostileFolderTest {
     void readOnlyFile() throws Exception {
         Path file = store();
         forbidWrites(file, "r--r--r--");
-        assertThat(last(open(file))).startsWith("REFUSED false").contains("let this user write the file " + file);
+        assertThat(last(open(file))).startsWith("REFUSED false").contains("give this user write access to the file " + file);
     }
 
     @Test
@@ -117,7 +117,7 @@ class HostileFolderTest {
     void readOnlyFolderOfAFile() throws Exception {
         Path file = store();
         forbidWrites(folder, "r-xr-xr-x");
-        assertThat(last(open(file))).startsWith("REFUSED false").contains("companions -wal and -shm");
+        assertThat(last(open(file))).startsWith("REFUSED false").contains("its -wal and -shm files");
     }
 
     /** The driver unpacks a native library into the temporary folder, where it must be able to run. */
@@ -160,7 +160,7 @@ class HostileFolderTest {
         fill(ballast);
         String refusal = last(open(file));
         assertThat(refusal).startsWith("REFUSED false");
-        assertThat(refusal).containsAnyOf("make room on the disk of " + mount, "full or broken disk under " + mount);
+        assertThat(refusal).containsAnyOf("free space on the disk of " + mount, "full or broken disk under " + mount);
         Files.delete(ballast);
         for (String companion : List.of("", "-wal", "-shm")) {
             Files.deleteIfExists(Path.of(file + companion));

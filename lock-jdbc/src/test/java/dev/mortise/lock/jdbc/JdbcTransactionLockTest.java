@@ -564,7 +564,7 @@ class JdbcTransactionLockTest {
             for (Duration patience : List.of(ONCE, LONG)) {
                 assertThatThrownBy(() -> lock.tryAcquire(c, "a", patience))
                         .isInstanceOf(SQLException.class)
-                        .hasMessageContaining("mortise_transaction_lock is not there")
+                        .hasMessageContaining("mortise_transaction_lock does not exist")
                         .hasMessageContaining(".sql");
                 assertThat(number(c, "SELECT 1")).isEqualTo(1);
                 c.rollback();

@@ -208,7 +208,7 @@ class MariaDbProviderTest {
         assertThatThrownBy(() -> open(server.url("nosuchdb"), Map.of("user", "test")))
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("nosuchdb")
-                .hasMessageContaining("make that database");
+                .hasMessageContaining("create that database");
     }
 
     /** Who accepts connections and says nothing does not hang the call. */

@@ -171,7 +171,7 @@ class PostgresProviderTest {
         assertThatThrownBy(() -> open(store.server.url("nosuchdb"), Map.of("strategy", "table", "user", "test")))
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("nosuchdb")
-                .hasMessageContaining("make that database");
+                .hasMessageContaining("create that database");
         assertThatThrownBy(() -> open(
                         store.server.url(), Map.of("strategy", "table", "user", "test", "schema", "no\"such schema")))
                 .isInstanceOf(LockStoreException.class)

@@ -60,7 +60,7 @@ class TwoCopiesTest {
             assertThatThrownBy(() -> openIn(loader, store.file))
                     .cause()
                     .hasMessageContaining("two class loaders")
-                    .hasMessageContaining("one class loader above both");
+                    .hasMessageContaining("a common parent class loader");
             assertThat(TestStore.acquire(b, TestStore.claim("n"))).isEmpty();
             a.close();
             assertThatThrownBy(() -> openIn(loader, store.file)).cause().hasMessageContaining("two class loaders");
