@@ -8,7 +8,7 @@ import java.util.Optional;
 
 /** How {@code mortise run} gets its lock: by waiting, or only if the job is due. */
 final class Admission {
-    private static final String HELD = "is held by somebody else";
+    private static final String HELD = "is held by another owner";
 
     private interface Attempt {
         Optional<Lease> acquire(DistributedLock lock) throws InterruptedException, Failure;

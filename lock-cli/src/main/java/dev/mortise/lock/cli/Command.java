@@ -91,7 +91,7 @@ final class Command {
         Machine.Stat stat = Machine.stat(process.pid());
         if (stat == null) {
             process.destroyForcibly();
-            throw new Failure(Failure.INTERNAL, "the command ended before it was started: somebody killed it");
+            throw new Failure(Failure.INTERNAL, "the command was killed before it started");
         }
         return new Command(process, stat.born, alone);
     }

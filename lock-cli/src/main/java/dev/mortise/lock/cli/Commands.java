@@ -16,7 +16,7 @@ final class Commands {
 
     private static final String REFERENCE = """
 
-            Stores (--store URI, or MORTISE_STORE; the default is an SQLite file of yours):
+            Stores (--store URI, or MORTISE_STORE; default: a per-user SQLite file):
               jdbc:sqlite:/var/lib/app/locks.db    redis://cache:6379
               jdbc:postgresql://db/app             redlock://r1,r2,r3
               jdbc:mariadb://db/app                etcd://e1,e2,e3
@@ -93,8 +93,7 @@ final class Commands {
                         value("N", "Exit code if the lock was not acquired. Default 1.", "-E", "--conflict-exit-code"))
                 .addOption(OptionSpec.builder("--foreground")
                         .description(
-                                "For commands that need the terminal. Only the command itself is ended with the lock, not"
-                                        + " what it has started.")
+                                "For commands that need the terminal. When the lock ends, only the command" + " itself is terminated, not its child processes.")
                         .build())
                 .addOption(help())
                 .usageMessage(usage("Runs COMMAND while holding the lock NAME.")
@@ -120,13 +119,13 @@ final class Commands {
     private static CommandSpec status() {
         return onStore("status", name())
                 .addOption(json())
-                .usageMessage(usage("Prints who holds the lock NAME. The result can be out of date at once."));
+                .usageMessage(usage("Prints who holds the lock NAME. The result may already be out of date."));
     }
 
     private static CommandSpec list() {
         return onStore("list", positional("PREFIX", "Only names that start with this text."))
                 .addOption(json())
-                .addOption(value("N", "The most locks to print. Default 1000.", "--limit"))
+                .addOption(value("N", "Maximum number of locks to print. Default 1000.", "--limit"))
                 .usageMessage(usage("Lists the held locks. The list is not a snapshot."));
     }
 
@@ -138,12 +137,12 @@ final class Commands {
                         usage("Takes the lock NAME from a holder that is stuck.")
                                 .footer(
                                         "",
-                                        "The lock stays closed for one more lease, so that there are never two holders. ZooKeeper and Redlock cannot do this; the error names the process to stop."));
+                                        "The lock stays unavailable for one more lease, so that there are" + " never two holders. ZooKeeper and Redlock cannot do this; the" + " error names the process to stop."));
     }
 
     private static CommandSpec mark() {
         return onStore("mark", name())
-                .addOption(flag("Forget the mark, so that any slot can run again.", "--reset"))
+                .addOption(flag("Clear the mark, so that any slot can run again.", "--reset"))
                 .usageMessage(usage("Prints the last slot of the job NAME, or the end of its last interval."));
     }
 
@@ -154,7 +153,7 @@ final class Commands {
                 .addOption(option())
                 .addOption(passwordFile())
                 .addOption(
-                        value("DURATION", "The least time since a lock was last acquired. Default 1d.", "--older-than"))
+                        value("DURATION", "Minimum time since a lock was last acquired. Default 1d.", "--older-than"))
                 .addOption(help())
                 .usageMessage(usage("Deletes a database's rows of unused locks. Safe while clients run."));
     }
@@ -237,12 +236,10 @@ final class Commands {
     private static CommandSpec init() {
         return forRedlock("init")
                 .usageMessage(
-                        usage("For operators of Redlock: lets servers vote at once that are new or have lost their"
-                                        + " data, instead of after the longest lease.")
+                        usage("For operators of Redlock: lets servers that are new or have lost their" + " data vote immediately, instead of after the longest lease.")
                                 .footer(
                                         "",
-                                        "Only when no lock is held that these servers have forgotten: it could get a second holder,"
-                                                + " whose token is larger."));
+                                        "Stop all lock holders first: a lock that these servers have lost" + " could get a second holder, with a larger token."));
     }
 
     private static CommandLine.Model.UsageMessageSpec usage(String description) {
@@ -275,7 +272,7 @@ final class Commands {
     }
 
     private static OptionSpec store() {
-        return value("URI", "Where locks are kept. Default MORTISE_STORE, else a file of your own.", "-s", "--store");
+        return value("URI", "The lock store. Default MORTISE_STORE, else a per-user SQLite file.", "-s", "--store");
     }
 
     private static OptionSpec option() {
@@ -323,10 +320,10 @@ final class Commands {
                         + see;
             }
             return e.getCommandLine().getParent() == null
-                    ? "there is no such command; expected " + VERBS + see
-                    : "there is one argument too many"
+                    ? "unknown command; expected " + VERBS + see
+                    : "too many arguments"
                             + (e.getCommandLine().getCommandName().equals("run")
-                                    ? "; a command to run goes behind two dashes: -- COMMAND"
+                                    ? "; a command to run goes after two dashes: -- COMMAND"
                                     : "")
                             + see;
         }

@@ -16,7 +16,7 @@ final class Environment {
             // The JVM has put it for what does not fit the locale: it would be another store, or another password.
             throw new Failure(
                     Failure.USAGE,
-                    name + " cannot be read in this locale; set LC_ALL to one of UTF-8, such as C.UTF-8");
+                    name + " cannot be read in this locale; set LC_ALL to a UTF-8 locale, such as C.UTF-8");
         }
         return value;
     }

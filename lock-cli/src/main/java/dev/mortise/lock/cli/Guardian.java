@@ -113,10 +113,9 @@ final class Guardian implements AutoCloseable {
                 Failure.INTERNAL,
                 "the guardian of the command cannot be started: "
                         + (said.isEmpty()
-                                ? line == null ? "no sign in 30 s" : "it was killed"
+                                ? line == null ? "no response within 30 s" : "it was killed"
                                 : String.join("; ", said))
-                        + "; it needs the programs of coreutils and a folder for temporary files (TMPDIR) that can be"
-                        + " written");
+                        + "; it needs coreutils and a writable folder for temporary files (TMPDIR)");
     }
 
     /** The file in which the command is told that it may run. */

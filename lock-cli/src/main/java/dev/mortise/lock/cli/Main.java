@@ -37,7 +37,7 @@ final class Main {
         } catch (LockStoreException e) {
             return failed(Failure.UNAVAILABLE, e, e.getMessage());
         } catch (RuntimeException | LinkageError | OutOfMemoryError e) {
-            return failed(Failure.INTERNAL, e, "internal error: " + e + "; MORTISE_DEBUG=1 shows where");
+            return failed(Failure.INTERNAL, e, "internal error: " + e + "; set MORTISE_DEBUG=1 for a stack trace");
         }
     }
 
@@ -82,7 +82,7 @@ final class Main {
             return 0;
         }
         if (!parsed.hasSubcommand()) {
-            throw new Failure(Failure.USAGE, "say what to do: " + Commands.VERBS + "; see mortise --help");
+            throw new Failure(Failure.USAGE, "missing command; expected " + Commands.VERBS + "; see mortise --help");
         }
         ParseResult command = parsed.subcommand();
         String verb = command.commandSpec().name();
@@ -117,7 +117,7 @@ final class Main {
         String uri = parsed.matchedPositionalValue(0, null);
         if (uri == null) {
             throw new Failure(
-                    Failure.USAGE, "name the servers: mortise " + verb + " redlock://HOST:PORT,HOST:PORT,HOST:PORT");
+                    Failure.USAGE, "missing server list: mortise " + verb + " redlock://HOST:PORT,HOST:PORT,HOST:PORT");
         }
         Store store = Store.of(uri, parsed).withoutClientOptions().withEnvironmentLogin();
         List<String> done = verb.equals("init")

@@ -64,7 +64,7 @@ final class OperatorCommands {
                 Failure.USAGE,
                 verb.equals("list")
                         ? "give at most one prefix: mortise list [PREFIX]"
-                        : "name one lock: mortise " + verb + " NAME");
+                        : "expected one lock name: mortise " + verb + " NAME");
     }
 
     private int status(String name) {
@@ -120,7 +120,7 @@ final class OperatorCommands {
             System.out.println(Text.quoted(name) + " was taken from " + escaped(owner)
                     + (freeWithin.get().isZero()
                             ? ", an unused ticket, and is free"
-                            : "; it stays closed while that holder may still work, for at most "
+                            : "; it stays unavailable while that holder may still work, for at most "
                                     + seconds(freeWithin.get()) + " s"));
             return 0;
         }

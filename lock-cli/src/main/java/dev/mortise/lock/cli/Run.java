@@ -151,7 +151,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             lease.release();
         } catch (LockStoreException e) {
             if (!lost) {
-                Text.complain("the lock " + Text.quoted(name) + " could not be given back, and ends by itself within "
+                Text.complain("the lock " + Text.quoted(name) + " could not be released, and expires within "
                         + this.lease.toSeconds() + " s: " + e.getMessage());
             }
         }
@@ -194,8 +194,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         guardian.close();
         if (lost || guardian.hasEnded()) {
             Text.complain(
-                    "the lock " + Text.quoted(name) + " was lost while the command ran, and the command was ended;"
-                            + " look after the store, or ask for a longer --lease");
+                    "the lock " + Text.quoted(name) + " was lost while the command ran, and the command was ended; check the store," + " or use a longer --lease");
             return Failure.LOST;
         }
         if (endedByUs) {

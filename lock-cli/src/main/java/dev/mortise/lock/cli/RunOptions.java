@@ -24,7 +24,7 @@ final class RunOptions {
             command += 2;
         }
         if (name == null) {
-            throw new Failure(Failure.USAGE, "no lock is named: mortise run NAME -- COMMAND");
+            throw new Failure(Failure.USAGE, "missing lock name: mortise run NAME -- COMMAND");
         }
         String line = parsed.matchedOptionValue("-c", null);
         boolean follows = dashes >= 0 && command < arguments.count();
@@ -33,7 +33,7 @@ final class RunOptions {
         }
         if (line == null && !follows) {
             throw new Failure(
-                    Failure.USAGE, "no command is given; put it behind two dashes: mortise run NAME -- COMMAND");
+                    Failure.USAGE, "no command is given; put it after two dashes: mortise run NAME -- COMMAND");
         }
         if (parsed.hasMatchedOption("--quiet")) {
             Text.beQuiet();
@@ -62,7 +62,7 @@ final class RunOptions {
             throw new Failure(
                     Failure.USAGE,
                     (flag == null ? "option lease" : "--lease")
-                            + " must be at least 2s: the guardian needs time to end the command before its end");
+                            + " must be at least 2s: the guardian needs time to stop the command before the" + " lease expires");
         }
         if (option != null && !option.equals(lease)) {
             Text.notice("warning: --lease overrides the store's option lease");
@@ -84,7 +84,7 @@ final class RunOptions {
             return Admission.once(slot(Objects.requireNonNull(slot)));
         }
         if (slot != null) {
-            throw new Failure(Failure.USAGE, "--slot and --once-per exclude each other; give one of them");
+            throw new Failure(Failure.USAGE, "--slot and --once-per are mutually exclusive; give one of them");
         }
         Duration least = ONCE_PER.parse(interval);
         if (least.isZero()) {
@@ -112,7 +112,7 @@ final class RunOptions {
             return patience;
         }
         if (patience != null && !patience.isZero()) {
-            throw new Failure(Failure.USAGE, "-n does not wait, and --wait does; give one of them");
+            throw new Failure(Failure.USAGE, "-n and --wait are mutually exclusive; give one of them");
         }
         return Duration.ZERO;
     }

@@ -90,7 +90,7 @@ final class Store {
             String name = UriText.strip(parts[0]);
             if (parts.length < 2 || name.isEmpty()) {
                 // Not shown: it may be the second half of a password.
-                throw new Failure(Failure.USAGE, "an option is written -o NAME=VALUE; one has no NAME or no =");
+                throw new Failure(Failure.USAGE, "an option has no NAME or no =; expected -o NAME=VALUE");
             }
             if (!UriText.isSecret(name) && parts[1].matches("(?is).*[;&, ]password=.*")) {
                 throw new Failure(

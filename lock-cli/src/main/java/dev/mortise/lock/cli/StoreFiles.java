@@ -39,7 +39,7 @@ final class StoreFiles {
             throw new Failure(
                     Failure.USAGE,
                     "the path of the default store, " + Text.quoted(folder.toString())
-                            + ", has a ?, which a store's URL cannot have; name another with --store");
+                            + ", contains a ?, which is not allowed in a store's URL; choose another store" + " with --store");
         }
         try {
             if (!Files.isDirectory(folder)) {
@@ -53,8 +53,8 @@ final class StoreFiles {
             }
             throw new Failure(
                     Failure.UNAVAILABLE,
-                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be made: " + reason
-                            + "; make it, set XDG_STATE_HOME, or name another store with --store",
+                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be created: " + reason
+                            + "; create it, set XDG_STATE_HOME, or choose another store with --store",
                     e);
         }
         return folder.resolve("locks.db");

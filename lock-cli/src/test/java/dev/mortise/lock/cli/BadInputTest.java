@@ -56,16 +56,16 @@ class BadInputTest {
     static List<Case> cases() {
         String[] touch = {"--", "touch", "ran"};
         List<Case> cases = new ArrayList<>();
-        cases.add(new Case(64, "say what to do"));
-        cases.add(new Case(64, "there is no such command", "jump"));
+        cases.add(new Case(64, "missing command"));
+        cases.add(new Case(64, "unknown command", "jump"));
         cases.add(new Case(64, "unknown option '--fast'", "--fast"));
-        cases.add(new Case(64, "no lock is named", "run"));
-        cases.add(new Case(64, "no lock is named", run(new String[] {}, touch)));
+        cases.add(new Case(64, "missing lock name", "run"));
+        cases.add(new Case(64, "missing lock name", run(new String[] {}, touch)));
         cases.add(new Case(64, "no command is given", "run", "x"));
         cases.add(new Case(64, "no command is given", "run", "x", "--"));
-        cases.add(new Case(64, "behind two dashes", "run", "x", "touch", "ran"));
+        cases.add(new Case(64, "after two dashes", "run", "x", "touch", "ran"));
         cases.add(new Case(64, "unknown option '--secret'", run(new String[] {"x", "--secret=" + SECRET}, touch)));
-        cases.add(new Case(64, "one argument too many", run(new String[] {"x", SECRET}, touch)));
+        cases.add(new Case(64, "too many arguments", run(new String[] {"x", SECRET}, touch)));
         cases.add(new Case(64, "--wait needs a value", run(new String[] {"x", "--wait"}, touch)));
         cases.add(new Case(64, "is given twice", run(new String[] {"x", "--wait", "1s", "--wait", "2s"}, touch)));
         for (String wait :
@@ -83,10 +83,10 @@ class BadInputTest {
         cases.add(new Case(64, "uri cannot be read", run(new String[] {"x", "--store", SECRET}, touch)));
         cases.add(new Case(
                 64, "uri cannot be read", run(new String[] {"x", "--store", "redis://u:" + SECRET + "@h"}, touch)));
-        cases.add(new Case(64, "name one lock", "status"));
-        cases.add(new Case(64, "one argument too many", "status", "x", "y"));
-        cases.add(new Case(64, "name one lock", "status", "x", "--", "y"));
-        cases.add(new Case(64, "one argument too many", "stores", "x"));
+        cases.add(new Case(64, "expected one lock name", "status"));
+        cases.add(new Case(64, "too many arguments", "status", "x", "y"));
+        cases.add(new Case(64, "expected one lock name", "status", "x", "--", "y"));
+        cases.add(new Case(64, "too many arguments", "stores", "x"));
         return cases;
     }
 
@@ -171,7 +171,7 @@ class BadInputTest {
         assertThat(run.out()).isEqualTo("<" + name + ">");
         assertThat(run.err())
                 .hasLineCount(1)
-                .contains("is held by somebody else")
+                .contains("is held by another owner")
                 .doesNotContain("\u001b", "\u202e");
     }
 
@@ -198,7 +198,7 @@ class BadInputTest {
         assertThat(ignored.exit()).as(ignored.err()).isZero();
         assertThat(ignored.err()).contains("MORTISE_PASSWORD is not used").doesNotContain(SECRET);
         Files.delete(folder.resolve("ran"));
-        assertRefused(64, "user and password mean nothing", run("x", "-o", "password=" + SECRET));
+        assertRefused(64, "user and password do not apply", run("x", "-o", "password=" + SECRET));
         ProcessBuilder uri = run("x");
         uri.environment().put("MORTISE_STORE", "nosuch://u:" + SECRET + "@host");
         assertRefused(64, "uri cannot be read", uri);
@@ -213,10 +213,10 @@ class BadInputTest {
 
         ProcessBuilder state = run("x");
         state.environment().put("XDG_STATE_HOME", plain.toString());
-        assertRefused(69, "cannot be made", state);
+        assertRefused(69, "cannot be created", state);
         ProcessBuilder question = run("x");
         question.environment().put("XDG_STATE_HOME", folder + "/what?");
-        assertRefused(64, "has a ?", question);
+        assertRefused(64, "contains a ?", question);
         ProcessBuilder homeless = run("x");
         homeless.environment().remove("XDG_STATE_HOME");
         homeless.environment().remove("HOME");
@@ -237,7 +237,7 @@ class BadInputTest {
         }
         ProcessBuilder builder = run("x");
         builder.environment().put("XDG_STATE_HOME", closed.toString());
-        assertRefused(69, "cannot be made", builder);
+        assertRefused(69, "cannot be created", builder);
         assertRefused(69, "its folder", run("x", "--store", "jdbc:sqlite:" + closed + "/a.db"));
     }
 

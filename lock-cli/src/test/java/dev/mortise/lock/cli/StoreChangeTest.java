@@ -31,7 +31,7 @@ class StoreChangeTest {
             fence.check(data, "x", token(redis));
             assertThatThrownBy(() -> fence.check(data, "x", token(etcd)))
                     .hasMessageContainingAll("moved to another store", "token-epoch=1")
-                    .hasMessageNotContaining("somebody else");
+                    .hasMessageNotContaining("another owner");
 
             fence.check(data, "x", token(etcd + "?token-epoch=1"));
             assertThatThrownBy(() -> fence.check(data, "x", token(redis)))
@@ -39,7 +39,7 @@ class StoreChangeTest {
 
             long late = token(redis + "?token-epoch=2");
             fence.check(data, "x", token(redis + "?token-epoch=2"));
-            assertThatThrownBy(() -> fence.check(data, "x", late)).hasMessageContaining("somebody else");
+            assertThatThrownBy(() -> fence.check(data, "x", late)).hasMessageContaining("another owner");
             assertThatThrownBy(() -> fence.check(data, "x", token(etcd + "?token-epoch=1")))
                     .hasMessageContaining("from an earlier store");
         }
