@@ -121,8 +121,8 @@ public final class DistributedLock {
     /** Waits until the lock is free, unless the store stays unavailable for the outage limit. */
     public Lease acquire() throws InterruptedException {
         return engine.acquire(name, terms(), true, Nanos.FOREVER)
-                .orElseThrow(() ->
-                        new IllegalStateException("timed out after 73 years waiting to acquire " + Claim.printable(name)));
+                .orElseThrow(() -> new IllegalStateException(
+                        "timed out after 73 years waiting to acquire " + Claim.printable(name)));
     }
 
     /**

@@ -171,7 +171,8 @@ final class HoldTable {
             why = context.invalidResponse(
                     "renew",
                     hold.claim().name(),
-                    "the backend returned " + live + " for token " + hold.grant().token());
+                    "the backend returned " + live + " for token "
+                            + hold.grant().token());
         }
         hold.renewalFailed(now, context::jitter);
         setAlarm(hold);

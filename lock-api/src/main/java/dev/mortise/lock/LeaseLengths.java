@@ -13,7 +13,8 @@ final class LeaseLengths {
         if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
             throw new IllegalArgumentException(
                     "lease " + lease + " is shorter than four call timeouts of " + callTimeout
-                            + ", which leaves no time to retry a renewal; use a longer lease, or set the" + " option call-timeout to at most "
+                            + ", which leaves no time to retry a renewal; use a longer lease, or set the"
+                            + " option call-timeout to at most "
                             + lease.dividedBy(4));
         }
     }

@@ -270,8 +270,9 @@ final class Waiters {
             Grant grant = null;
             if (failure == null) {
                 grant = attempt == null ? null : attempt.grant().orElse(null);
-                String wrong =
-                        attempt == null ? "the backend returned null" : grant == null ? null : context.checkGrant(grant, claim);
+                String wrong = attempt == null
+                        ? "the backend returned null"
+                        : grant == null ? null : context.checkGrant(grant, claim);
                 if (wrong != null) {
                     failure = context.invalidResponse("acquire", claim.name(), wrong);
                 }

@@ -7,8 +7,8 @@ import java.util.List;
 /** The options that the client reads itself, on every store. */
 public final class ClientOptions {
 
-    public static final Option<Duration> LEASE = Option.duration(
-            "lease", "30s", "How long the store keeps a lock after its holder stops renewing it.");
+    public static final Option<Duration> LEASE =
+            Option.duration("lease", "30s", "How long the store keeps a lock after its holder stops renewing it.");
     public static final Option<Duration> CALL_TIMEOUT = Option.duration(
             "call-timeout", "3s", "Timeout for a call to the store, in addition to the patience of an acquire.");
     public static final Option<String> LABEL =

@@ -55,8 +55,7 @@ public final class TlsOptions {
     public static void requireAbsent(StoreUri uri, String howToEnable) {
         for (Option<String> option : List.of(TRUST, IDENTITY)) {
             if (!uri.get(option).isEmpty()) {
-                throw new IllegalArgumentException(
-                        "option " + option.name() + " requires TLS: use " + howToEnable);
+                throw new IllegalArgumentException("option " + option.name() + " requires TLS: use " + howToEnable);
             }
         }
     }

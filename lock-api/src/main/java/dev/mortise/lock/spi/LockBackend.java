@@ -137,7 +137,8 @@ public interface LockBackend extends AutoCloseable {
      * @throws LockStoreException if the store gave no answer
      */
     default Optional<Grant> adopt(Grant held, Claim heir) {
-        throw new IllegalStateException("adopt is not supported by " + getClass().getName());
+        throw new IllegalStateException(
+                "adopt is not supported by " + getClass().getName());
     }
 
     /**
@@ -171,7 +172,8 @@ public interface LockBackend extends AutoCloseable {
      * @throws LockStoreException if the store gave no answer
      */
     default OptionalLong advance(Claim by, long from, long to) {
-        throw new IllegalStateException("marks are not supported by " + getClass().getName());
+        throw new IllegalStateException(
+                "marks are not supported by " + getClass().getName());
     }
 
     /**

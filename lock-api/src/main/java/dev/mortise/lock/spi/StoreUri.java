@@ -244,7 +244,8 @@ public final class StoreUri {
                     .toString();
         } catch (CharacterCodingException e) {
             // Without the cause: nothing of the value may show.
-            throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is not meant as percent-encoding, " + must('%'));
+            throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is not meant as percent-encoding, "
+                    + must('%'));
         }
     }
 

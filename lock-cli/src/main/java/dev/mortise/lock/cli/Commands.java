@@ -92,8 +92,8 @@ final class Commands {
                 .addOption(
                         value("N", "Exit code if the lock was not acquired. Default 1.", "-E", "--conflict-exit-code"))
                 .addOption(OptionSpec.builder("--foreground")
-                        .description(
-                                "For commands that need the terminal. When the lock ends, only the command" + " itself is terminated, not its child processes.")
+                        .description("For commands that need the terminal. When the lock ends, only the command"
+                                + " itself is terminated, not its child processes.")
                         .build())
                 .addOption(help())
                 .usageMessage(usage("Runs COMMAND while holding the lock NAME.")
@@ -133,11 +133,12 @@ final class Commands {
         return onStore("break", name())
                 .addOption(
                         value("OWNER", "Only if this owner, as list and status print it, holds the lock.", "--owner"))
-                .usageMessage(
-                        usage("Takes the lock NAME from a holder that is stuck.")
-                                .footer(
-                                        "",
-                                        "The lock stays unavailable for one more lease, so that there are" + " never two holders. ZooKeeper and Redlock cannot do this; the" + " error names the process to stop."));
+                .usageMessage(usage("Takes the lock NAME from a holder that is stuck.")
+                        .footer(
+                                "",
+                                "The lock stays unavailable for one more lease, so that there are"
+                                        + " never two holders. ZooKeeper and Redlock cannot do this; the"
+                                        + " error names the process to stop."));
     }
 
     private static CommandSpec mark() {
@@ -235,11 +236,12 @@ final class Commands {
 
     private static CommandSpec init() {
         return forRedlock("init")
-                .usageMessage(
-                        usage("For operators of Redlock: lets servers that are new or have lost their" + " data vote immediately, instead of after the longest lease.")
-                                .footer(
-                                        "",
-                                        "Stop all lock holders first: a lock that these servers have lost" + " could get a second holder, with a larger token."));
+                .usageMessage(usage("For operators of Redlock: lets servers that are new or have lost their"
+                                + " data vote immediately, instead of after the longest lease.")
+                        .footer(
+                                "",
+                                "Stop all lock holders first: a lock that these servers have lost"
+                                        + " could get a second holder, with a larger token."));
     }
 
     private static CommandLine.Model.UsageMessageSpec usage(String description) {

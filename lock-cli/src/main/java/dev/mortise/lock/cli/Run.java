@@ -193,8 +193,9 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         // Now all is known that it has to say.
         guardian.close();
         if (lost || guardian.hasEnded()) {
-            Text.complain(
-                    "the lock " + Text.quoted(name) + " was lost while the command ran, and the command was ended; check the store," + " or use a longer --lease");
+            Text.complain("the lock " + Text.quoted(name)
+                    + " was lost while the command ran, and the command was ended; check the store,"
+                    + " or use a longer --lease");
             return Failure.LOST;
         }
         if (endedByUs) {

@@ -62,7 +62,8 @@ final class RunOptions {
             throw new Failure(
                     Failure.USAGE,
                     (flag == null ? "option lease" : "--lease")
-                            + " must be at least 2s: the guardian needs time to stop the command before the" + " lease expires");
+                            + " must be at least 2s: the guardian needs time to stop the command before the"
+                            + " lease expires");
         }
         if (option != null && !option.equals(lease)) {
             Text.notice("warning: --lease overrides the store's option lease");

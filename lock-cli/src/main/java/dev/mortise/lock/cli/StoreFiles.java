@@ -39,7 +39,8 @@ final class StoreFiles {
             throw new Failure(
                     Failure.USAGE,
                     "the path of the default store, " + Text.quoted(folder.toString())
-                            + ", contains a ?, which is not allowed in a store's URL; choose another store" + " with --store");
+                            + ", contains a ?, which is not allowed in a store's URL; choose another store"
+                            + " with --store");
         }
         try {
             if (!Files.isDirectory(folder)) {
@@ -53,8 +54,8 @@ final class StoreFiles {
             }
             throw new Failure(
                     Failure.UNAVAILABLE,
-                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be created: " + reason
-                            + "; create it, set XDG_STATE_HOME, or choose another store with --store",
+                    "the folder of the default store, " + Text.quoted(folder.toString()) + ", cannot be created: "
+                            + reason + "; create it, set XDG_STATE_HOME, or choose another store with --store",
                     e);
         }
         return folder.resolve("locks.db");

@@ -41,7 +41,8 @@ public final class EtcdProvider implements BackendProvider {
         }
         String prefix = StoredLayout.requirePrefix(uri.get(PREFIX));
         if (uri.hosts().isEmpty()) {
-            throw new IllegalArgumentException("uri names no host; expected for example " + uri.scheme() + "://host:" + PORT);
+            throw new IllegalArgumentException(
+                    "uri names no host; expected for example " + uri.scheme() + "://host:" + PORT);
         }
         if (!uri.path().isEmpty() && !uri.path().equals("/")) {
             throw new IllegalArgumentException("uri has a path, which etcd does not support: use option prefix");

@@ -26,7 +26,12 @@ final class Failures {
         private static final long serialVersionUID = 1;
 
         StaleToken(String what, Throwable cause) {
-            super(StoreFailure.Kind.TEMPORARY, what, "check that the etcd servers have the same users and synchronised clocks", false, cause);
+            super(
+                    StoreFailure.Kind.TEMPORARY,
+                    what,
+                    "check that the etcd servers have the same users and synchronised clocks",
+                    false,
+                    cause);
         }
     }
 
@@ -95,7 +100,11 @@ final class Failures {
             return failed(server, said, "free space in etcd: compact, defragment, disarm the alarm", failure);
         }
         if (lower.contains("corrupt")) {
-            return failed(server, said, "check etcd's alarms, and do not rely on the cluster until they are resolved", failure);
+            return failed(
+                    server,
+                    said,
+                    "check etcd's alarms, and do not rely on the cluster until they are resolved",
+                    failure);
         }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {

@@ -99,7 +99,10 @@ final class Login {
             }
             if (current.compareAndSet(stale, new Token(failure == null ? granted.getToken() : null))
                     && failure != null) {
-                LOG.log(Level.WARNING, connections.shown() + ": user and password are set, but the server does not have authentication enabled");
+                LOG.log(
+                        Level.WARNING,
+                        connections.shown()
+                                + ": user and password are set, but the server does not have authentication enabled");
             }
             login.complete(true);
         });

@@ -108,7 +108,8 @@ final class Probe {
             String server = each.getKey().shown();
             String version = each.getValue().getVersion();
             if (version.matches("([0-2]|3\\.[0-3])\\..*")) {
-                throw new StoreFailure(server + " has unsupported version " + version, "use etcd 3.4 or later", false, null);
+                throw new StoreFailure(
+                        server + " has unsupported version " + version, "use etcd 3.4 or later", false, null);
             }
             clusters.putIfAbsent(each.getValue().getHeader().getClusterId(), server);
             if (clusters.size() > 1) {

@@ -256,7 +256,9 @@ class EtcdRightsTest {
             everything(backend, "a");
         }
         synchronized (logged) {
-            assertThat(logged).anyMatch(line -> line.startsWith("WARNING") && line.contains("does not have authentication enabled"));
+            assertThat(logged)
+                    .anyMatch(line ->
+                            line.startsWith("WARNING") && line.contains("does not have authentication enabled"));
         }
     }
 

@@ -95,7 +95,8 @@ final class AdvisoryAcquisition {
             ClaimState state = claims.getOrCreate(claim);
             // The untimed tryLock ignores interrupts, which would leak a new state.
             if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
-                throw Failures.timeout(dialect, tried, "timed out waiting for another call on this claim", "retry", true);
+                throw Failures.timeout(
+                        dialect, tried, "timed out waiting for another call on this claim", "retry", true);
             }
             try {
                 // It may have been taken out while we waited for the turn.

@@ -68,7 +68,11 @@ final class Connector {
 
     /** For a driver. A connection that came too late waits for a call for {@code kept}, and is then closed. */
     Connector(Duration kept) {
-        this(kept, 1, "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
+        this(
+                kept,
+                1,
+                "the server did not answer",
+                "check that the server runs, and that no firewall blocks the connection");
     }
 
     private Connector(Duration kept, int attemptsPerCall, String silence, String advice) {

@@ -210,7 +210,8 @@ final class H2Dialect extends ServerDialect {
             throw e.getErrorCode() == NO_RIGHT
                     ? new Refusal(
                             "the table " + table + " does not exist, and this user may not create it",
-                            "run the statement CREATE TABLE … mortise_lock from the bundled h2.sql there" + " once, and GRANT SELECT, INSERT, UPDATE ON " + table + " to the user",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled h2.sql there"
+                                    + " once, and GRANT SELECT, INSERT, UPDATE ON " + table + " to the user",
                             null)
                     : e;
         }
@@ -438,7 +439,9 @@ final class H2Dialect extends ServerDialect {
             case NO_RIGHT -> "GRANT SELECT, INSERT, UPDATE ON " + table + " to the user";
             case 90079 -> "create that schema, or use another";
             case 42122, 21002, 22018 ->
-                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " use another schema";
+                "the table " + table + " is not in format " + FORMAT
+                        + ", which this client requires: use the same version of Mortise in all clients, or"
+                        + " use another schema";
             case 90097 -> "use a writable database";
             default ->
                 isBroken(e)

@@ -80,12 +80,14 @@ public final class H2Provider implements BackendProvider {
             String upper = url.toUpperCase(Locale.ROOT);
             if (upper.startsWith("JDBC:H2:MEM:")) {
                 throw new IllegalArgumentException(
-                        "an in-memory database is lost with its last connection: use a file or an H2" + " server, or for tests the in-memory store");
+                        "an in-memory database is lost with its last connection: use a file or an H2"
+                                + " server, or for tests the in-memory store");
             }
             if (upper.replace(" ", "").contains(";AUTO_SERVER=TRUE")) {
                 // Killed, such a client takes the last half second of all with it.
                 throw new IllegalArgumentException(
-                        "AUTO_SERVER makes one client the server for the others, whose locks are lost when" + " it exits: start an H2 server, and use jdbc:h2:tcp://host/database");
+                        "AUTO_SERVER makes one client the server for the others, whose locks are lost when"
+                                + " it exits: start an H2 server, and use jdbc:h2:tcp://host/database");
             }
             if (upper.matches("(?s)JDBC:H2:(TCP|SSL):.*") && !upper.contains("NETWORK_TIMEOUT")) {
                 // H2 ignores setNetworkTimeout, so a dropped connection would keep its place in the pool for good.

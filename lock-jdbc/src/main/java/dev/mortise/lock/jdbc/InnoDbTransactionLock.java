@@ -142,15 +142,20 @@ final class InnoDbTransactionLock {
             boolean isFirst = !row.getBoolean(1);
             if (row.getMetaData().getColumnCount() > 3 && row.getBoolean(4)) {
                 throw new SQLFeatureNotSupportedException(
-                        "this server is a node of a Galera cluster, where a row lock does not exclude" + " clients of other nodes; use a lease in another store");
+                        "this server is a node of a Galera cluster, where a row lock does not exclude"
+                                + " clients of other nodes; use a lease in another store");
             }
             if (!isFirst && row.getString(2).equals("REPEATABLE-READ")) {
                 throw new IllegalStateException(
-                        "the isolation is REPEATABLE READ and the transaction has begun: reads after the" + " lock is acquired could return stale data; take the lock as the first statement," + " or call setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the" + " transaction");
+                        "the isolation is REPEATABLE READ and the transaction has begun: reads after the"
+                                + " lock is acquired could return stale data; take the lock as the first statement,"
+                                + " or call setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the"
+                                + " transaction");
             }
             if (!isFirst && row.getBoolean(3)) {
                 throw new IllegalStateException(
-                        "the transaction has begun, and with innodb_rollback_on_timeout a failed attempt" + " would roll it back: take the lock as the first statement");
+                        "the transaction has begun, and with innodb_rollback_on_timeout a failed attempt"
+                                + " would roll it back: take the lock as the first statement");
             }
             return isFirst;
         }

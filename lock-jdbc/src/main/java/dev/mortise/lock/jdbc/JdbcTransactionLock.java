@@ -120,7 +120,8 @@ public final class JdbcTransactionLock {
         long nanos = patience.compareTo(Duration.ofNanos(FOREVER)) < 0 ? patience.toNanos() : FOREVER;
         if (transaction.getAutoCommit()) {
             throw new IllegalStateException(
-                    "auto-commit is on: call setAutoCommit(false) first, or the lock would be released as" + " soon as it is acquired");
+                    "auto-commit is on: call setAutoCommit(false) first, or the lock would be released as"
+                            + " soon as it is acquired");
         }
         long end = System.nanoTime() + nanos;
         String database = transaction.getMetaData().getDatabaseProductName();
@@ -131,7 +132,9 @@ public final class JdbcTransactionLock {
             case "H2" -> h2(transaction, StoredLayout.encode(name), end);
             case "SQLite" ->
                 throw new SQLFeatureNotSupportedException(
-                        "JdbcTransactionLock does not support SQLite, which has one lock for all writers:" + " begin the transaction with BEGIN IMMEDIATE, and set the wait with PRAGMA" + " busy_timeout");
+                        "JdbcTransactionLock does not support SQLite, which has one lock for all writers:"
+                                + " begin the transaction with BEGIN IMMEDIATE, and set the wait with PRAGMA"
+                                + " busy_timeout");
             default ->
                 throw new SQLFeatureNotSupportedException(
                         "JdbcTransactionLock works with PostgreSQL, MariaDB, MySQL and H2, not with " + database);
@@ -163,8 +166,10 @@ public final class JdbcTransactionLock {
         switch (isolation.toLowerCase(Locale.ROOT)) {
             case "read committed", "read uncommitted" -> {}
             default ->
-                throw new IllegalStateException(
-                        "the isolation is " + isolation + ": reads after the lock is acquired could return stale data; call" + " setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the" + " transaction");
+                throw new IllegalStateException("the isolation is " + isolation
+                        + ": reads after the lock is acquired could return stale data; call"
+                        + " setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED) before the"
+                        + " transaction");
         }
     }
 
@@ -224,7 +229,8 @@ public final class JdbcTransactionLock {
                 }
                 if (row.getBoolean(2)) {
                     throw new SQLFeatureNotSupportedException(
-                            "this server is a replica, where a lock does not exclude clients of the" + " primary: connect to the primary");
+                            "this server is a replica, where a lock does not exclude clients of the"
+                                    + " primary: connect to the primary");
                 }
                 requireCommittedReads(row.getString(3));
                 lockTimeout = row.getString(4);

@@ -209,7 +209,8 @@ class MariaDbDialect extends ServerDialect {
     static void requireSettings(Map<String, String> is) throws Refusal {
         if (on(is, "WSREP_ON")) {
             throw new Refusal(
-                    "this server is a node of a Galera cluster, where each node has its own clock and" + " session locks, and accepts writes independently",
+                    "this server is a node of a Galera cluster, where each node has its own clock and"
+                            + " session locks, and accepts writes independently",
                     "use a server that is not part of one",
                     null);
         }
@@ -233,7 +234,8 @@ class MariaDbDialect extends ServerDialect {
         }
         if (is.containsKey("BEFORE") && is.get("BEFORE").equals(is.get("AFTER"))) {
             throw new Refusal(
-                    "the server runs with sysdate-is-now, so statements use a time that a session can" + " override instead of the server's clock",
+                    "the server runs with sysdate-is-now, so statements use a time that a session can"
+                            + " override instead of the server's clock",
                     "start the server without sysdate-is-now",
                     null);
         }
@@ -261,7 +263,9 @@ class MariaDbDialect extends ServerDialect {
                 System.getLogger(MariaDbDialect.class.getName())
                         .log(
                                 System.Logger.Level.WARNING,
-                                store() + ": innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite" + " is off, or there is a binary log and sync_binlog is not 1, so a" + " crash may restore released locks and lose held ones");
+                                store() + ": innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite"
+                                        + " is off, or there is a binary log and sync_binlog is not 1, so a"
+                                        + " crash may restore released locks and lose held ones");
             }
         } else if (durable && !nowDurable) {
             throw new Refusal(
@@ -295,8 +299,9 @@ class MariaDbDialect extends ServerDialect {
             throw e.getErrorCode() == 1142 || e.getErrorCode() == 1044
                     ? new Refusal(
                             "the table " + sql.table + " does not exist, and this user may not create it",
-                            "run the statement CREATE TABLE … mortise_lock from the bundled " + ddl() + " there once, and"
-                                    + " GRANT SELECT, INSERT, UPDATE ON " + sql.table + " to the user",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled " + ddl()
+                                    + " there once, and GRANT SELECT, INSERT, UPDATE ON " + sql.table
+                                    + " to the user",
                             null)
                     : e;
         }
@@ -468,10 +473,13 @@ class MariaDbDialect extends ServerDialect {
             case 1049 -> "create that database, or use another";
             case 1044, 1142, 1143 ->
                 "GRANT SELECT, INSERT, UPDATE ON " + table
-                        + " to the user; if the table does not exist, first run the statement CREATE TABLE …" + " mortise_lock from the bundled " + ddl();
+                        + " to the user; if the table does not exist, first run the statement CREATE TABLE …"
+                        + " mortise_lock from the bundled " + ddl();
             case 1146 -> "the table was dropped: restore it, or open a new client to recreate it";
             case 1054, 1136, 1364, 1366 ->
-                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " use another database";
+                "the table " + table + " is not in format " + FORMAT
+                        + ", which this client requires: use the same version of Mortise in all clients, or"
+                        + " use another database";
             case 1290, 1836 -> "the server is read-only now: connect to the primary";
             case 1665 -> "SET GLOBAL binlog_format = 'MIXED', or 'ROW'";
             default ->

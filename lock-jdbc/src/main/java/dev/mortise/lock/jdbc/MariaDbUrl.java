@@ -58,8 +58,9 @@ final class MariaDbUrl implements ServerDialect.Source {
                     + ", without a mode such as replication or loadbalance: one server keeps the locks");
         }
         if (JdbcUrls.countHosts(url) > 1) {
-            throw new IllegalArgumentException(
-                    "a URL of " + product + " must name one host: the driver would use any that responds, and two writable" + " hosts can give a lock two holders. Use one address that leads to the primary");
+            throw new IllegalArgumentException("a URL of " + product
+                    + " must name one host: the driver would use any that responds, and two writable"
+                    + " hosts can give a lock two holders. Use one address that leads to the primary");
         }
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
@@ -108,7 +109,8 @@ final class MariaDbUrl implements ServerDialect.Source {
             case 1045, 1698 ->
                 new Refusal(
                         "the server does not accept this user with this password",
-                        "check the options user and password, or password-file; and whether this user" + " requires TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
+                        "check the options user and password, or password-file; and whether this user"
+                                + " requires TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
                                 + ") or a certificate",
                         null);
             case 1130 ->

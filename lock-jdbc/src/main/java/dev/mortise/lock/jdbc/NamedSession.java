@@ -30,7 +30,8 @@ record NamedSession(Dialect.Session session, long id, boolean prepared) implemen
 
     static Refusal proxied() {
         return new Refusal(
-                "proxy detected: advisory locks need a direct connection, because a proxy may share server" + " sessions between clients",
+                "proxy detected: advisory locks need a direct connection, because a proxy may share server"
+                        + " sessions between clients",
                 "connect directly, or use strategy=table",
                 null);
     }

@@ -170,13 +170,15 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
         return Refusal.temporary(
                 "proxy detected, and the check of its pool mode, which needs two connections at once, failed: "
                         + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
-                "connect directly, or set pool_mode=session with enough connections for this client, or use" + " strategy=table",
+                "connect directly, or set pool_mode=session with enough connections for this client, or use"
+                        + " strategy=table",
                 e);
     }
 
     private static Refusal pooled(@Nullable SQLException e) {
         return new Refusal(
-                "transaction-pooling proxy detected (such as PgBouncer with pool_mode=transaction): an" + " advisory lock would stay behind in a shared server session",
+                "transaction-pooling proxy detected (such as PgBouncer with pool_mode=transaction): an"
+                        + " advisory lock would stay behind in a shared server session",
                 "connect directly, or set pool_mode=session for this role, or use strategy=table",
                 e);
     }

@@ -216,7 +216,8 @@ class PostgresDialect extends ServerDialect {
                             "transactions are read-only here",
                             source.own()
                                     ? "use a writable server"
-                                    : "ALTER ROLE … SET default_transaction_read_only = off, or use a" + " writable DataSource",
+                                    : "ALTER ROLE … SET default_transaction_read_only = off, or use a"
+                                            + " writable DataSource",
                             null);
                 }
                 if (row.getInt(4) < OLDEST) {
@@ -242,7 +243,9 @@ class PostgresDialect extends ServerDialect {
                 usable = row.getBoolean(9);
                 if (!row.getBoolean(10)) {
                     throw new Refusal(
-                            "there is no schema " + quoted, "create it, or set the option schema to another schema", null);
+                            "there is no schema " + quoted,
+                            "create it, or set the option schema to another schema",
+                            null);
                 }
             }
         }
@@ -283,7 +286,8 @@ class PostgresDialect extends ServerDialect {
                 System.getLogger(PostgresDialect.class.getName())
                         .log(
                                 System.Logger.Level.WARNING,
-                                store() + ": fsync, full_page_writes or synchronous_commit is off, so a" + " server crash may restore released locks and lose held ones");
+                                store() + ": fsync, full_page_writes or synchronous_commit is off, so a"
+                                        + " server crash may restore released locks and lose held ones");
             }
         } else if (durable && !nowDurable) {
             throw new Refusal(
@@ -304,8 +308,11 @@ class PostgresDialect extends ServerDialect {
                 if (!raced || System.nanoTime() - end > 0) {
                     throw state(e).equals("42501")
                             ? new Refusal(
-                                    "the lock table does not exist, and this role may not create it in the schema " + quoted,
-                                    "run the statement CREATE TABLE … mortise_lock from the bundled" + " postgresql.sql in that schema once, and GRANT SELECT, INSERT, UPDATE" + " on it; or set the option schema to another schema",
+                                    "the lock table does not exist, and this role may not create it in the schema "
+                                            + quoted,
+                                    "run the statement CREATE TABLE … mortise_lock from the bundled"
+                                            + " postgresql.sql in that schema once, and GRANT SELECT, INSERT, UPDATE"
+                                            + " on it; or set the option schema to another schema",
                                     e)
                             : e;
                 }
@@ -431,7 +438,9 @@ class PostgresDialect extends ServerDialect {
                 "GRANT SELECT, INSERT, UPDATE ON " + table + ", and USAGE ON SCHEMA " + quoted + ", to the role";
             case "42P01" -> "the table was dropped: restore it, or open a new client to recreate it";
             case "42703", "42P10", "42804", "42883" ->
-                "the table " + table + " is not in format " + FORMAT + ", which this client requires: use the same version of Mortise in all clients, or" + " set the option schema to another schema";
+                "the table " + table + " is not in format " + FORMAT
+                        + ", which this client requires: use the same version of Mortise in all clients, or"
+                        + " set the option schema to another schema";
             case "25006" -> "the server is read-only now: connect to the primary";
             case "26000", "42P05" ->
                 "a transaction-pooling proxy is in use: add prepareThreshold=0 to the URL, or connect directly";

@@ -42,7 +42,9 @@ final class PostgresUrl implements ServerDialect.Source {
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {
             // The driver takes what is before it for a part of the host's name, and shows it.
-            throw new IllegalArgumentException("a URL of PostgreSQL must not have user and password before its host: use the options" + " user and password");
+            throw new IllegalArgumentException(
+                    "a URL of PostgreSQL must not have user and password before its host: use the options"
+                            + " user and password");
         }
     }
 
@@ -105,7 +107,8 @@ final class PostgresUrl implements ServerDialect.Source {
             case "28000" ->
                 new Refusal(
                         "the server does not accept this user from this host",
-                        "check the option user and the server's pg_hba.conf: whether it requires TLS" + " (sslmode=verify-full in the URL), or a client certificate (sslcert and sslkey)",
+                        "check the option user and the server's pg_hba.conf: whether it requires TLS"
+                                + " (sslmode=verify-full in the URL), or a client certificate (sslcert and sslkey)",
                         null);
             case "42501" ->
                 new Refusal(
@@ -128,7 +131,8 @@ final class PostgresUrl implements ServerDialect.Source {
             if (handshake && each.getCause() == null) {
                 return Refusal.temporary(
                         "TLS with the server failed (" + each.getMessage() + ")",
-                        "check that the server trusts the certificate of this client (sslcert and sslkey in" + " the URL), and that both sides support the same TLS versions",
+                        "check that the server trusts the certificate of this client (sslcert and sslkey in"
+                                + " the URL), and that both sides support the same TLS versions",
                         null);
             }
         }
@@ -141,7 +145,9 @@ final class PostgresUrl implements ServerDialect.Source {
         }
         if (state.equals("08004") && String.valueOf(e.getMessage()).contains("SSL")) {
             return new Refusal(
-                    "the server does not support TLS", "enable TLS on the server (ssl = on), or remove sslmode from the URL", null);
+                    "the server does not support TLS",
+                    "enable TLS on the server (ssl = on), or remove sslmode from the URL",
+                    null);
         }
         if (state.equals("08004")) {
             return new Refusal(
@@ -151,15 +157,14 @@ final class PostgresUrl implements ServerDialect.Source {
         }
         if (String.valueOf(e.getMessage()).contains("HostnameVerifier")) {
             return new Refusal(
-                    "the server's certificate is for another host",
-                    "use a host name that the certificate lists",
-                    null);
+                    "the server's certificate is for another host", "use a host name that the certificate lists", null);
         }
         StackTraceElement[] thrown = e.getStackTrace();
         if (thrown.length > 0 && thrown[0].getClassName().startsWith("org.postgresql.ssl.")) {
             return new Refusal(
                     "TLS setup failed: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
-                    "check sslrootcert, sslcert and sslkey in the URL: the files, their permissions, and" + " pemKeyAlgorithm",
+                    "check sslrootcert, sslcert and sslkey in the URL: the files, their permissions, and"
+                            + " pemKeyAlgorithm",
                     e);
         }
         return e;

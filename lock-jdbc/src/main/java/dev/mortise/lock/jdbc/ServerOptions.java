@@ -10,7 +10,8 @@ final class ServerOptions {
             "strategy",
             Dialect.ADVISORY,
             List.of(Dialect.ADVISORY, Dialect.TABLE),
-            "How locks are stored: advisory (a row, with waiters queued on the server's advisory lock) or" + " table (a row only).");
+            "How locks are stored: advisory (a row, with waiters queued on the server's advisory lock) or"
+                    + " table (a row only).");
 
     static final Option<Integer> SESSIONS = Option.number(
             "sessions",

@@ -154,7 +154,8 @@ final class SqliteDialect implements Dialect {
         if (name.isEmpty() || name.startsWith(":") || name.startsWith("file:")) {
             throw new IllegalArgumentException(
                     "the store must be a file, given by its path as in jdbc:sqlite:/folder/file.db, not '" + name
-                            + "': an in-memory database is not shared with other processes, and a file: URI" + " can disable locking");
+                            + "': an in-memory database is not shared with other processes, and a file: URI"
+                            + " can disable locking");
         }
         file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
     }
@@ -288,7 +289,8 @@ final class SqliteDialect implements Dialect {
         return new Refusal(
                 "SQLite's native library for " + System.getProperty("os.name") + " on " + System.getProperty("os.arch")
                         + " cannot be loaded from the folder " + folder,
-                "that folder must be writable, with some free space, and must allow execution (no noexec" + " mount); choose another with the JVM option -Dorg.sqlite.tmpdir=FOLDER",
+                "that folder must be writable, with some free space, and must allow execution (no noexec"
+                        + " mount); choose another with the JVM option -Dorg.sqlite.tmpdir=FOLDER",
                 cause);
     }
 
@@ -300,7 +302,8 @@ final class SqliteDialect implements Dialect {
                 String answer = one(statement, "PRAGMA " + name, 1);
                 if (!setting.getValue()[1].equalsIgnoreCase(answer)) {
                     throw new Refusal(
-                            "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports " + answer,
+                            "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports "
+                                    + answer,
                             "remove that setting from the URL, and use a file on a local disk",
                             null);
                 }
@@ -333,7 +336,8 @@ final class SqliteDialect implements Dialect {
         try (Statement statement = connection.createStatement()) {
             String path = one(statement, "PRAGMA database_list", 3);
             if (path == null || path.isEmpty()) {
-                throw new Refusal("the database is not in a file", "use a database file: locks are shared through it", null);
+                throw new Refusal(
+                        "the database is not in a file", "use a database file: locks are shared through it", null);
             }
             return Path.of(path);
         }
@@ -513,7 +517,8 @@ final class SqliteDialect implements Dialect {
             if (!String.valueOf(now).startsWith(mine + " ")) {
                 throw new Refusal(
                         "two class loaders of this JVM have loaded SQLite, and their locks do not exclude each other",
-                        "put sqlite-jdbc into a common parent class loader; an application that is unloaded" + " must close its client",
+                        "put sqlite-jdbc into a common parent class loader; an application that is unloaded"
+                                + " must close its client",
                         null);
             }
             return new Copy(key);

@@ -34,8 +34,8 @@ public final class StaleTokenException extends RuntimeException {
         return TokenEpochs.withoutEpoch(newest) / 1000 > TokenEpochs.withoutEpoch(token)
                 ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data; if so, "
                         + remedy
-                : "another owner has since acquired the lock. If new leases fail too, the locks have moved to" + " another store, or the store lost its data: "
-                        + remedy;
+                : "another owner has since acquired the lock. If new leases fail too, the locks have moved to"
+                        + " another store, or the store lost its data: " + remedy;
     }
 
     /** The resource asked for. */

@@ -80,10 +80,13 @@ final class StoreFile {
                 throw new Refusal(folder() + " is not a folder", "use the path of a file in a folder", null);
             }
         } catch (NoSuchFileException e) {
-            throw new Refusal("the folder " + folder() + " does not exist", "create it: mkdir -p " + quoted(folder()), e);
+            throw new Refusal(
+                    "the folder " + folder() + " does not exist", "create it: mkdir -p " + quoted(folder()), e);
         } catch (IOException e) {
             throw new Refusal(
-                    "the folder " + folder() + " cannot be accessed: " + e, "give this user write and execute permission on it", e);
+                    "the folder " + folder() + " cannot be accessed: " + e,
+                    "give this user write and execute permission on it",
+                    e);
         }
         if (Files.isDirectory(path)) {
             throw new Refusal(path + " is a folder", "use the path of a file in it", null);

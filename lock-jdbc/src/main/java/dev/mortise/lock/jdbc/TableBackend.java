@@ -117,7 +117,8 @@ final class TableBackend implements LockBackend, ServerVersions {
     public Optional<Holder> holder(String name) {
         String encoded = StoredLayout.encode(Claim.requireName(name));
         Row row = connections
-                .uninterrupted(call -> Optional.ofNullable(connections.look("read the holder of " + encoded, encoded, call)))
+                .uninterrupted(
+                        call -> Optional.ofNullable(connections.look("read the holder of " + encoded, encoded, call)))
                 .orElse(null);
         return row != null && row.live() ? Optional.of(row.holder()) : Optional.empty();
     }

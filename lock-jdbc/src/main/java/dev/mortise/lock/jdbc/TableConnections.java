@@ -130,7 +130,8 @@ final class TableConnections {
                                 "other calls of this client kept the connection for too long",
                                 dialect.sessions() == 1
                                         ? "look for a slow or hanging disk"
-                                        : "look for a slow or hanging server, and for transactions that keep" + " rows locked",
+                                        : "look for a slow or hanging server, and for transactions that keep"
+                                                + " rows locked",
                                 false);
             }
             Busy busy;

@@ -99,7 +99,9 @@ class HostileFolderTest {
     void readOnlyFile() throws Exception {
         Path file = store();
         forbidWrites(file, "r--r--r--");
-        assertThat(last(open(file))).startsWith("REFUSED false").contains("give this user write access to the file " + file);
+        assertThat(last(open(file)))
+                .startsWith("REFUSED false")
+                .contains("give this user write access to the file " + file);
     }
 
     @Test

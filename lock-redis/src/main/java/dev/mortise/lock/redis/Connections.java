@@ -236,7 +236,8 @@ final class Connections implements AutoCloseable {
                 throw Failures.disconnected(e, true, server.toString());
             } catch (ClassCastException | IndexOutOfBoundsException | NumberFormatException e) {
                 link.kill();
-                throw new StoreFailure("invalid response from " + server, "check that the address is that of a Redis server", true, e);
+                throw new StoreFailure(
+                        "invalid response from " + server, "check that the address is that of a Redis server", true, e);
             } finally {
                 borrowing.giveBack(link);
             }

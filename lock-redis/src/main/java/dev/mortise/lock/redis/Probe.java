@@ -99,7 +99,7 @@ final class Probe {
             LOG.log(
                     Level.WARNING,
                     store + ": " + server + ": role, version, maxmemory-policy and persistence not checked,"
- + " because the user may not ask for INFO or the server does not support it");
+                            + " because the user may not ask for INFO or the server does not support it");
             return;
         }
         Map<String, String> facts = facts(new String(info, StandardCharsets.UTF_8));
@@ -169,7 +169,10 @@ final class Probe {
         try {
             if (parts.length >= 2 && Integer.parseInt(parts[0]) * 1000 + Integer.parseInt(parts[1]) < 6002) {
                 throw new StoreFailure(
-                        server + " has unsupported version " + version, "use Redis 6.2 or later, or Valkey", false, null);
+                        server + " has unsupported version " + version,
+                        "use Redis 6.2 or later, or Valkey",
+                        false,
+                        null);
             }
         } catch (NumberFormatException e) {
             LOG.log(Level.DEBUG, "version " + version, e);
@@ -203,12 +206,13 @@ final class Probe {
             LOG.log(
                     Level.INFO,
                     store + ": " + server + ": persistence not checked, because the user may not ask for CONFIG"
- + " or the server does not support it");
+                            + " or the server does not support it");
         } else if (when.length == 0) {
             LOG.log(
                     Level.WARNING,
-                    store + ": " + server + " keeps nothing over a restart (no appendonly, no save): a restart frees all locks"
- + " while their holders still rely on them; tokens keep increasing");
+                    store + ": " + server
+                            + " keeps nothing over a restart (no appendonly, no save): a restart frees all locks"
+                            + " while their holders still rely on them; tokens keep increasing");
         }
     }
 }

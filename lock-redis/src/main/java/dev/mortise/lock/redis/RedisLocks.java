@@ -115,7 +115,8 @@ public final class RedisLocks {
                 return (T) method.invoke(client);
             } catch (ReflectiveOperationException e) {
                 throw new IllegalArgumentException(
-                        "client does not expose its connections: pass the ConnectionProvider that it was created with", e);
+                        "client does not expose its connections: pass the ConnectionProvider that it was created with",
+                        e);
             }
         };
     }

@@ -27,7 +27,11 @@ public final class RedisProvider implements BackendProvider {
             "prefix", StoredLayout.PREFIX, "Prefix of all keys; the same for all clients that share locks.");
 
     private static final Option<Integer> REPLICAS = Option.number(
-            "replicas", 0, 0, 100, "How many replicas must acknowledge a grant; more lowers the risk of losing a" + " lock in a failover.");
+            "replicas",
+            0,
+            0,
+            100,
+            "How many replicas must acknowledge a grant; more lowers the risk of losing a lock in a failover.");
 
     private static final Option<Boolean> TLS =
             Option.flag("tls", false, "Whether to use TLS with Sentinel and Cluster; rediss always does.");
@@ -69,7 +73,8 @@ public final class RedisProvider implements BackendProvider {
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
         if (!schemes().containsKey(uri.scheme())) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected redis, rediss, redis+sentinel or redis+cluster");
+            throw new IllegalArgumentException("scheme " + uri.scheme()
+                    + " is not supported; expected redis, rediss, redis+sentinel or redis+cluster");
         }
         JedisVersion.require(uri.toString());
         boolean sentinel = uri.scheme().equals(SENTINEL);
@@ -131,7 +136,8 @@ public final class RedisProvider implements BackendProvider {
                 .map(host -> new HostAndPort(host.name(), host.port().orElse(port)))
                 .toList();
         if (hosts.isEmpty()) {
-            throw new IllegalArgumentException("uri names no host; expected for example " + uri.scheme() + "://host:" + port);
+            throw new IllegalArgumentException(
+                    "uri names no host; expected for example " + uri.scheme() + "://host:" + port);
         }
         if (hosts.size() > 1 && !several) {
             throw new IllegalArgumentException("uri names " + hosts.size() + " hosts, and " + uri.scheme()
@@ -147,7 +153,9 @@ public final class RedisProvider implements BackendProvider {
         }
         if (given) {
             throw new IllegalArgumentException("option database is for redis+sentinel only: "
-                    + (cluster ? "a cluster has only one database" : "put the database in the path, as in redis://host/1"));
+                    + (cluster
+                            ? "a cluster has only one database"
+                            : "put the database in the path, as in redis://host/1"));
         }
         String path = uri.path();
         if (path.isEmpty() || path.equals("/")) {

@@ -17,7 +17,9 @@ final class Replies {
         throw switch (what) {
             case "released" -> StoreFailure.alreadyReleased();
             case "format" -> otherFormat(text(((List<?>) answer).get(1)));
-            default -> new StoreFailure("invalid response to " + tried, "check that the address is that of a Redis server", true, null);
+            default ->
+                new StoreFailure(
+                        "invalid response to " + tried, "check that the address is that of a Redis server", true, null);
         };
     }
 

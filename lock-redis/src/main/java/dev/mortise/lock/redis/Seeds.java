@@ -28,7 +28,8 @@ final class Seeds {
     }
 
     static Seeds ofCluster(List<HostAndPort> configured) {
-        return new Seeds(configured, "no server returned the cluster topology", "check that the servers run and can be reached");
+        return new Seeds(
+                configured, "no server returned the cluster topology", "check that the servers run and can be reached");
     }
 
     /** The configured servers, after the one that responded last. */

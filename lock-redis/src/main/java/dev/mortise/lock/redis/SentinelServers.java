@@ -29,7 +29,9 @@ final class SentinelServers implements Servers {
     SentinelServers(String name, List<HostAndPort> sentinels, ClientConfig masterConfig, ClientConfig sentinelConfig) {
         this.name = name;
         this.sentinels = new Seeds(
-                sentinels, "no sentinel returned a usable master " + name, "check that the sentinels run and can be reached");
+                sentinels,
+                "no sentinel returned a usable master " + name,
+                "check that the sentinels run and can be reached");
         this.masterConfig = masterConfig;
         this.sentinelConfig = sentinelConfig.forSeeds(sentinels.size());
     }
@@ -102,15 +104,22 @@ final class SentinelServers implements Servers {
             }
             StoreFailure failure = Failures.answered(e);
             throw new ConnectFailure(new StoreFailure(
-                    failure.kind(), "the sentinels report " + named + ": " + e.getMessage(), failure.advice(), false, e));
+                    failure.kind(),
+                    "the sentinels report " + named + ": " + e.getMessage(),
+                    failure.advice(),
+                    false,
+                    e));
         } catch (ConnectFailure e) {
             throw new ConnectFailure(
                     "the sentinels report " + named + ": " + e.getMessage(),
-                    "wait until the failover is over, or configure the sentinels to announce an address" + " that can be reached from here",
+                    "wait until the failover is over, or configure the sentinels to announce an address"
+                            + " that can be reached from here",
                     e);
         }
         throw new ConnectFailure(
-                "the sentinels report " + named + ", which is not a master yet", "wait until the failover is over", null);
+                "the sentinels report " + named + ", which is not a master yet",
+                "wait until the failover is over",
+                null);
     }
 
     @Override

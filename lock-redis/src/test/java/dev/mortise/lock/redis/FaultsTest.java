@@ -101,7 +101,8 @@ class FaultsTest {
                     .as(name)
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("redis://127.0.0.1:")
-                    .hasMessageContaining(name.equals("holder") ? "read the holder of" : name.equals("wait") ? "acquire" : name);
+                    .hasMessageContaining(
+                            name.equals("holder") ? "read the holder of" : name.equals("wait") ? "acquire" : name);
             assertThat(took).as(name).isLessThan(CALL_TIMEOUT.plusMillis(200).toNanos() + SLACK);
         });
     }

@@ -341,7 +341,9 @@ final class Acquisition {
             // A claim of this owner that a majority no longer has. No second token for it.
             return mine.getValue() + left >= majority
                     ? null
-                    : fail("only a minority of the servers still has the claim of " + owner, "acquire with a new owner");
+                    : fail(
+                            "only a minority of the servers still has the claim of " + owner,
+                            "acquire with a new owner");
         }
         if (tally.ok() >= majority) {
             return grant(token);
@@ -360,7 +362,9 @@ final class Acquisition {
             return () -> round(number, !tally.tooFar());
         }
         if (tally.voters() < majority) {
-            return tally.voters() + left >= majority ? null : fail("no majority can vote", "check each server's response");
+            return tally.voters() + left >= majority
+                    ? null
+                    : fail("no majority can vote", "check each server's response");
         }
         if (split.isWorthRetrying(tally, elapsed, quorum.now() - roundBegan)) {
             if (left == 0) {
@@ -426,7 +430,8 @@ final class Acquisition {
 
     private Runnable grant(long agreed) {
         if (quorum.now() - sent >= cap) {
-            return fail("a majority agreed, but too late for the grant to be valid", "find out why the servers are slow");
+            return fail(
+                    "a majority agreed, but too late for the grant to be valid", "find out why the servers are slow");
         }
         Proposal last = Objects.requireNonNull(proposal);
         Kept claim = last.kept(agreed);

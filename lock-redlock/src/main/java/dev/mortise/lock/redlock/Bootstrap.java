@@ -144,7 +144,9 @@ final class Bootstrap {
                     "check that the servers run and can be reached");
         } else if (stored == null && survey.members() > 0) {
             failure = survey.failure(
-                    StoreFailure.Kind.OTHER, "the servers' lock state has an unsupported format", "use the version of Mortise that wrote it");
+                    StoreFailure.Kind.OTHER,
+                    "the servers' lock state has an unsupported format",
+                    "use the version of Mortise that wrote it");
         } else if (stored != null && termsGiven && !stored.equals(quorum.terms())) {
             failure = survey.failure(
                     StoreFailure.Kind.OTHER,
@@ -167,7 +169,8 @@ final class Bootstrap {
             return survey.failure(
                     StoreFailure.Kind.OTHER,
                     shortage(survey) + ", and these addresses are not the recorded members",
-                    "correct the addresses; if the other members are permanently lost, stop all lock" + " holders and run: mortise init URI");
+                    "correct the addresses; if the other members are permanently lost, stop all lock"
+                            + " holders and run: mortise init URI");
         }
         return survey.failure(
                 StoreFailure.Kind.TEMPORARY,

@@ -77,8 +77,8 @@ final class ClientWire implements Wire {
                         } else if (failure != null && Failures.cause(failure) instanceof RedisNoScriptException) {
                             result.completeExceptionally(new NoScript());
                         } else {
-                            result.completeExceptionally(new Silence(
-                                    failure == null ? "empty response" : Link.reason(failure), true, null));
+                            result.completeExceptionally(
+                                    new Silence(failure == null ? "empty response" : Link.reason(failure), true, null));
                         }
                     });
         } catch (RuntimeException e) {

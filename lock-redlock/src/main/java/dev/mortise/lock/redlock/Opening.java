@@ -29,9 +29,7 @@ final class Opening {
     private static final int MOST = 9;
 
     static final Option<Duration> ATTEMPT = Option.duration(
-            "attempt",
-            "1s",
-            "Time limit for one attempt to acquire; the same for all clients of the deployment.");
+            "attempt", "1s", "Time limit for one attempt to acquire; the same for all clients of the deployment.");
     static final Option<Duration> LONGEST = Option.duration(
             "longest-lease",
             "30s",
@@ -91,8 +89,7 @@ final class Opening {
         }
         int database = database(uri.path());
         if (uri.user().isPresent() && uri.password().isEmpty()) {
-            throw new IllegalArgumentException(
-                    "user is given without a password; set both, or only a password");
+            throw new IllegalArgumentException("user is given without a password; set both, or only a password");
         }
         Terms terms = terms(uri.get(ATTEMPT), uri.get(LONGEST));
         boolean given =
@@ -128,7 +125,8 @@ final class Opening {
         if (servers < FEWEST || servers > MOST || servers % 2 == 0) {
             throw new IllegalArgumentException(store + " has " + servers
                     + " servers; the count must be an odd number from " + FEWEST + " to " + MOST
-                    + ": an even count tolerates no additional failure, and two clients can each" + " get half of the votes");
+                    + ": an even count tolerates no additional failure, and two clients can each"
+                    + " get half of the votes");
         }
     }
 

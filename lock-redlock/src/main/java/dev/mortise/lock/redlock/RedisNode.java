@@ -288,8 +288,8 @@ final class RedisNode implements Node {
                             result.completeExceptionally(new Silence("does not accept scripts", false, null));
                         } else if (!wanted.still()) {
                             teach(script, keys, arguments);
-                            result.completeExceptionally(
-                                    new Silence("did not have the script cached; the request is not retried", false, null));
+                            result.completeExceptionally(new Silence(
+                                    "did not have the script cached; the request is not retried", false, null));
                         } else {
                             send(script, true, keys, arguments, wanted, reader, result);
                         }

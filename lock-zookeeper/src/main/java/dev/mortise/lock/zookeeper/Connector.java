@@ -196,7 +196,8 @@ class Connector {
                 all.add(
                         secure
                                 ? Tls.whyNot(config, socket, host, each.getPort())
-                                : server + ": connected, but no session was established; if it requires TLS," + " use tls=true");
+                                : server + ": connected, but no session was established; if it requires TLS,"
+                                        + " use tls=true");
             } catch (IOException e) {
                 all.add(server + ": " + e.getMessage());
             }

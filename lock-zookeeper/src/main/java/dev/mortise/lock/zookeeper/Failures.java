@@ -37,7 +37,8 @@ final class Failures {
                 ? "check the server log"
                 : switch (what) {
                     case NOAUTH ->
-                        "grant the user the permissions listed in docs/stores/zookeeper.md on this node, or" + " correct user and password";
+                        "grant the user the permissions listed in docs/stores/zookeeper.md on this node, or"
+                                + " correct user and password";
                     case AUTHFAILED ->
                         "check the options user and password (or password-file), or the JAAS configuration for SASL";
                     case INVALIDACL -> "check the option acl or the ACL provider, and that the client logs in";
@@ -45,7 +46,8 @@ final class Failures {
                         "give user and password (or password-file) in the URI or as options, or a JAAS configuration for SASL";
                     case NONODE -> "the node was deleted: retry";
                     case QUOTAEXCEEDED -> "raise the quota, or lock fewer names at a time";
-                    case NOTREADONLY -> "the server is read-only because it lost its quorum: retry when the quorum is restored";
+                    case NOTREADONLY ->
+                        "the server is read-only because it lost its quorum: retry when the quorum is restored";
                     case UNIMPLEMENTED -> "use servers of version 3.6 or later";
                     case THROTTLEDOP, REQUESTTIMEOUT -> "the server is overloaded: retry";
                     default -> "check the server log";

@@ -26,7 +26,8 @@ public final class ZooKeeperProvider implements BackendProvider {
     private static final Option<Duration> SHORTEST = Option.duration(
             "shortest-lease",
             "1s",
-            "The shortest lease to offer, from 100ms to 60s; raised to the servers' minimum session timeout" + " if that is longer.");
+            "The shortest lease to offer, from 100ms to 60s; raised to the servers' minimum session timeout"
+                    + " if that is longer.");
 
     private static final Option<String> ACL = Option.text(
             "acl",
@@ -90,7 +91,8 @@ public final class ZooKeeperProvider implements BackendProvider {
         try {
             PathUtils.validatePath(chroot);
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException("the path of the uri is not a valid ZooKeeper path: " + e.getMessage(), e);
+            throw new IllegalArgumentException(
+                    "the path of the uri is not a valid ZooKeeper path: " + e.getMessage(), e);
         }
         if (chroot.equals("/zookeeper") || chroot.startsWith("/zookeeper/")) {
             throw new IllegalArgumentException("the path of the uri is reserved by ZooKeeper: " + chroot);
