@@ -21,7 +21,7 @@ record Ticket(String name, String owner, long token, Duration lease) {
 
     static Ticket parse(String text) {
         if (!text.startsWith(VERSION)) {
-            throw new IllegalArgumentException("ticket has an unsupported version; expected the prefix " + VERSION);
+            throw new IllegalArgumentException("ticket is of an unknown version; expected the prefix " + VERSION);
         }
         try (DataInputStream in = new DataInputStream(
                 new ByteArrayInputStream(Base64.getUrlDecoder().decode(text.substring(VERSION.length()))))) {
@@ -33,7 +33,7 @@ record Ticket(String name, String owner, long token, Duration lease) {
             }
             Claim.of(name, owner, ticket.lease);
             if (!ticket.toString().equals(text)) {
-                throw new IllegalArgumentException("ticket was modified after it was issued");
+                throw new IllegalArgumentException("ticket is invalid: it differs from the one issued");
             }
             return ticket;
         } catch (IOException | IllegalArgumentException e) {

@@ -395,9 +395,9 @@ class StoreUriTest {
     @ParameterizedTest
     @ValueSource(strings = {"\ud800", "%41\udc00", "a\ud83d"})
     void anUnpairedSurrogateIsRefused(String text) {
-        assertRefused("redis://u:" + text + "@h", "in the password is an unpaired surrogate");
-        assertRefused("redis://h/" + text, "in the path is an unpaired surrogate");
-        assertRefused("redis://h?a=" + text, "in the option a is an unpaired surrogate");
+        assertRefused("redis://u:" + text + "@h", "in the password there is an unpaired surrogate");
+        assertRefused("redis://h/" + text, "in the path there is an unpaired surrogate");
+        assertRefused("redis://h?a=" + text, "in the option a there is an unpaired surrogate");
     }
 
     private static void assertRefused(String uri, String reason) {
