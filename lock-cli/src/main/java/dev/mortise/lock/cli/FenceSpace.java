@@ -79,11 +79,11 @@ final class FenceSpace implements AutoCloseable {
         if (url.matches("(?is).*(password|pwd=|//[^/?]*:[^/]*@).*")) {
             throw new Failure(
                     Failure.USAGE,
-                    "the URL of --fence has a password, which all users of this machine can see; put it into"
+                    "the --fence URL contains a password, which all users of this machine can see; move it to"
                             + " MORTISE_PASSWORD");
         }
         if (url.startsWith("jdbc:sqlite:") && (url.indexOf('?') >= 0 || url.contains(":memory:"))) {
-            throw new Failure(Failure.USAGE, "the URL of --fence must be jdbc:sqlite: and a path, without options");
+            throw new Failure(Failure.USAGE, "a SQLite --fence URL must be jdbc:sqlite:PATH, without options");
         }
         values.setProperty("url", url);
         values.setProperty("user", user);
@@ -96,7 +96,7 @@ final class FenceSpace implements AutoCloseable {
         } catch (SQLException e) {
             throw new Failure(
                     Failure.UNAVAILABLE,
-                    "the table of --fence cannot be made in " + url + ": " + e.getMessage() + "; " + made.needs(),
+                    "cannot create the --fence tables in " + url + ": " + e.getMessage() + "; " + made.needs(),
                     e);
         }
         return made;
@@ -104,9 +104,9 @@ final class FenceSpace implements AutoCloseable {
 
     private String needs() {
         return switch (database) {
-            case POSTGRESQL, H2 -> "this takes a user (MORTISE_USER, MORTISE_PASSWORD) who may create a schema";
-            case MARIADB, MYSQL -> "this takes a user (MORTISE_USER, MORTISE_PASSWORD) who may create a database";
-            case SQLITE -> "this takes a folder that can be written";
+            case POSTGRESQL, H2 -> "connect as a user (MORTISE_USER, MORTISE_PASSWORD) who may create a schema";
+            case MARIADB, MYSQL -> "connect as a user (MORTISE_USER, MORTISE_PASSWORD) who may create a database";
+            case SQLITE -> "use a path in a writable directory";
         };
     }
 
@@ -142,7 +142,7 @@ final class FenceSpace implements AutoCloseable {
         } catch (IOException e) {
             throw new IllegalStateException(file, e);
         }
-        throw new IllegalStateException(file + " has no fence");
+        throw new IllegalStateException(file + " does not define the table mortise_fence");
     }
 
     private Connection open() throws SQLException {
@@ -218,8 +218,8 @@ final class FenceSpace implements AutoCloseable {
                     if (System.nanoTime() - end > 0) {
                         throw new Failure(
                                 Failure.UNAVAILABLE,
-                                "what --fence made in " + this + " could not be dropped: " + e.getMessage() + "; drop "
-                                        + left(),
+                                "cannot drop the --fence tables in " + this + ": " + e.getMessage() + "; remove "
+                                        + left() + " manually",
                                 e);
                     }
                 }

@@ -50,7 +50,7 @@ final class Tck implements SignalHandler {
         fence = parsed.matchedOptionValue("--fence", null);
         if (fence != null && parsed.hasMatchedOption("--no-processes")) {
             throw new Failure(
-                    Failure.USAGE, "--fence is for what the clients in processes protect: not with --no-processes");
+                    Failure.USAGE, "--fence needs client processes, so it cannot be combined with --no-processes");
         }
         if (!parsed.hasMatchedOption("--quiet")) {
             run.progress(line -> Text.complain(String.format("%4d s  %s", seconds(), line)));
@@ -108,8 +108,8 @@ final class Tck implements SignalHandler {
         } catch (IOException e) {
             throw new Failure(
                     Failure.UNAVAILABLE,
-                    "the report cannot be written into " + Text.quoted(folder.toString()) + ": " + e.getMessage()
-                            + "; name another folder with --report",
+                    "cannot write the report to " + Text.quoted(folder.toString()) + ": " + e.getMessage()
+                            + "; choose another directory with --report",
                     e);
         } catch (LockStoreException e) {
             // One that is interrupted says so in its own way.
@@ -144,7 +144,7 @@ final class Tck implements SignalHandler {
     }
 
     private int interrupted() {
-        Text.complain("ended by signal " + (signalled() - Failure.SIGNAL) + "; what was locked is released");
+        Text.complain("interrupted by signal " + (signalled() - Failure.SIGNAL) + "; all locks were released");
         return signalled();
     }
 

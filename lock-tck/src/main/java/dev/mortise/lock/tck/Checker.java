@@ -184,13 +184,13 @@ final class Checker {
                 case FOREIGN_RELEASE -> {
                     tried(Rule.R2_1);
                     if (e.outcome() == Outcome.DONE) {
-                        find(Rule.R2_1, "a release by an owner that never acquired answered true");
+                        find(Rule.R2_1, "a release by an owner that never acquired the lock returned true");
                     }
                 }
                 case FOREIGN_RENEW -> {
                     tried(Rule.R2_2);
                     if (e.outcome() == Outcome.DONE) {
-                        find(Rule.R2_2, "a renewal by an owner that never acquired came back live");
+                        find(Rule.R2_2, "a renewal by an owner that never acquired the lock was reported as live");
                     }
                 }
                 case ADOPT -> adopted(e);
@@ -247,9 +247,9 @@ final class Checker {
                     && hold.name().equals(e.name())) {
                 find(
                         Rule.R3_8,
-                        e.op() + " was done and answered " + ms(hold.returned() - e.returned())
-                                + " before the end of Faults.holdUp, which has not held it up: the Store of this test is"
-                                + " wrong, not the backend");
+                        e.op() + " succeeded and returned " + ms(hold.returned() - e.returned())
+                                + " before Faults.holdUp ended, so holdUp did not block it: fix the test's Store,"
+                                + " not the backend");
             }
         }
     }
@@ -268,7 +268,7 @@ final class Checker {
 
     private String whileItWaited(Life life, Event e) {
         return "at least " + ms(carriedOut(e) - life.possibleEnd)
-                + " after the latest end of its lease, which came while the request waited in the store";
+                + " after the latest expiry of its lease, which passed while the request waited in the store";
     }
 
     private long freed(Event e) {
@@ -319,12 +319,12 @@ final class Checker {
             if (e.since() > e.returned() - e.late()) {
                 find(
                         Rule.R3_3,
-                        e.op() + ": the answer came " + ms(e.late()) + " late, and since lies only "
-                                + ms(e.returned() - e.since()) + " before its arrival");
+                        e.op() + ": the response was delayed by " + ms(e.late()) + ", but since is only "
+                                + ms(e.returned() - e.since()) + " before its arrival; read since before sending the request");
             }
         }
         if (e.since() > e.returned()) {
-            find(Rule.R3_3, e.op() + ": since lies in the future by " + ms(e.since() - e.returned()));
+            find(Rule.R3_3, e.op() + ": since is in the future by " + ms(e.since() - e.returned()));
         }
     }
 
@@ -367,12 +367,12 @@ final class Checker {
             extend(life, e);
         } else if (e.outcome() == Outcome.DONE) {
             if (live) {
-                find(Rule.R1_5, life + " asked again while live, and got token " + e.token());
+                find(Rule.R1_5, life + " repeated its acquire while live and got token " + e.token());
             }
             life.endsBy(End.ENDED, e.invoked(), e.returned());
         } else if (e.outcome() == Outcome.REFUSED) {
             if (live) {
-                find(Rule.R1_5, life + " asked again while live, and was refused");
+                find(Rule.R1_5, life + " repeated its acquire while live and was refused");
             }
             life.endsBy(End.ENDED, e.invoked(), e.returned());
         } else if (!live || life.over != Long.MAX_VALUE) {
@@ -401,7 +401,7 @@ final class Checker {
         switch (e.outcome()) {
             case DONE -> {
                 if (e.token() != life.token) {
-                    find(Rule.R5_4, "the renewal of " + life + " has token " + e.token());
+                    find(Rule.R5_4, "the renewal of " + life + " returned token " + e.token());
                 }
                 extend(life, e);
             }
@@ -410,7 +410,7 @@ final class Checker {
                     early(
                             life,
                             e,
-                            "a renewal came back as ended " + ms(life.claimEnd - e.returned())
+                            "a renewal was reported as ended " + ms(life.claimEnd - e.returned())
                                     + " before the deadline of " + life);
                 }
                 life.endsBy(End.ENDED, e.invoked(), e.returned());
@@ -439,14 +439,14 @@ final class Checker {
                     life.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_6,
                     life,
                     e,
-                    ms(e.invoked() - life.over) + " after it was over: "
+                    ms(e.invoked() - life.over) + " after it had ended; cause: "
                             + life.end.name().toLowerCase(Locale.ROOT));
         } else if (life.possibleEnd < e.invoked()) {
-            lateAnswer(Rule.R2_6, life, e, ms(e.invoked() - life.possibleEnd) + " after the latest end of its lease");
+            lateAnswer(Rule.R2_6, life, e, ms(e.invoked() - life.possibleEnd) + " after the latest expiry of its lease");
         } else if (endedMeanwhile(life, e)) {
             triedToWait(life, e);
             if (e.outcome() == Outcome.DONE) {
-                find(Rule.R3_8, "a renewal of " + life + " came back live " + whileItWaited(life, e));
+                find(Rule.R3_8, "a renewal of " + life + " was reported as live " + whileItWaited(life, e));
             }
         }
     }
@@ -454,7 +454,7 @@ final class Checker {
     private void lateAnswer(Rule rule, Life life, Event e, String when) {
         tried(rule);
         if (e.outcome() == Outcome.DONE) {
-            find(rule, "a renewal of " + life + " came back live " + when);
+            find(rule, "a renewal of " + life + " was reported as live " + when);
         }
     }
 
@@ -470,13 +470,13 @@ final class Checker {
         if (e.outcome() == Outcome.DONE && over) {
             find(
                     life.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5,
-                    "a release of " + life + " answered true, which was over before"
-                            + (life.end == End.REFUSED ? ": it had been refused" : ""));
+                    "a release of " + life + " returned true, although the claim had already ended"
+                            + (life.end == End.REFUSED ? ": its acquire was refused" : ""));
         }
         if (!over && endedMeanwhile(life, e)) {
             triedToWait(life, e);
             if (e.outcome() == Outcome.DONE) {
-                find(Rule.R3_8, "a release of " + life + " answered true " + whileItWaited(life, e));
+                find(Rule.R3_8, "a release of " + life + " returned true " + whileItWaited(life, e));
             }
         }
         boolean live = life.granted && life.over == Long.MAX_VALUE && e.returned() < life.claimEnd;
@@ -486,7 +486,7 @@ final class Checker {
                 early(
                         life,
                         e,
-                        "a release answered false " + ms(life.claimEnd - e.returned()) + " before the deadline of "
+                        "a release returned false " + ms(life.claimEnd - e.returned()) + " before the deadline of "
                                 + life);
             }
         }
@@ -537,13 +537,13 @@ final class Checker {
             case DONE -> {
                 if (former.end == End.ADOPTED && over) {
                     tried(Rule.R7_3);
-                    find(Rule.R7_3, "a second heir, " + heir + ", took over " + former);
+                    find(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
                 } else if (over) {
                     tried(Rule.R7_5);
-                    find(Rule.R7_5, "an heir took over " + former + ", which was over");
+                    find(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
                 } else if (endedMeanwhile) {
                     triedToWait(former, e);
-                    find(Rule.R3_8, "an heir took over " + former + " " + whileItWaited(former, e));
+                    find(Rule.R3_8, "an heir adopted " + former + " " + whileItWaited(former, e));
                 } else {
                     tried(Rule.R7_1);
                     if (e.token() <= former.token) {
@@ -557,7 +557,7 @@ final class Checker {
             case REFUSED -> {
                 if (live) {
                     tried(Rule.R7_1);
-                    find(Rule.R7_1, "the heir of " + former + " got nothing while it was live");
+                    find(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
                 } else if (over) {
                     tried(former.end == End.ADOPTED ? Rule.R7_3 : Rule.R7_5);
                 } else if (endedMeanwhile) {
@@ -581,11 +581,11 @@ final class Checker {
         }
         if (e.outcome() == Outcome.DONE) {
             if (e.token() != heir.token) {
-                find(Rule.R7_2, "the heir " + heir + " asked again and got token " + e.token());
+                find(Rule.R7_2, "the heir " + heir + " repeated its adopt and got token " + e.token());
             }
             extend(heir, e);
         } else if (live && e.outcome() == Outcome.REFUSED) {
-            find(Rule.R7_2, "the heir " + heir + " asked again while live and got nothing");
+            find(Rule.R7_2, "the heir " + heir + " repeated its adopt while live and got an empty result");
         } else if (e.outcome() == Outcome.UNKNOWN && heir.possibleEnd >= e.invoked()) {
             heir.possibleEnd = Math.max(heir.possibleEnd, freed(e));
         }
@@ -673,7 +673,7 @@ final class Checker {
                     }
                 }
                 if (life.token <= last.token) {
-                    find(Rule.R5_3, life + " held after " + last);
+                    find(Rule.R5_3, life + " held the lock after " + last + ", but its token is not larger");
                 }
             }
             if (last == null || life.claimEnd > last.claimEnd) {
@@ -689,7 +689,7 @@ final class Checker {
             tried(Rule.R5_1);
             Life other = owners.put(life.token, life);
             if (other != null) {
-                find(Rule.R5_1, life + " and " + other + " have one token");
+                find(Rule.R5_1, life + " and " + other + " have the same token");
                 free(other, life);
             }
         }
@@ -712,7 +712,7 @@ final class Checker {
                     tried(Rule.R5_5);
                 }
                 if (life.token <= largest.token) {
-                    find(Rule.R5_2, life + " was asked for after " + largest + " had been answered");
+                    find(Rule.R5_2, life + " was requested after " + largest + " had been granted, but its token is not larger");
                     free(largest, life);
                 }
             }
@@ -721,7 +721,7 @@ final class Checker {
 
     private void free(Life before, Life after) {
         if (before.possibleEnd < after.first.invoked()) {
-            find(Rule.R5_5, after + " came when the lock was free after " + before);
+            find(Rule.R5_5, after + " was granted after the lock had been free, and its token is not larger than that of " + before);
         }
     }
 
@@ -797,7 +797,7 @@ final class Checker {
                 triedToWait(endedMeanwhile, e);
                 find(
                         Rule.R3_8,
-                        refused(e) + ": " + endedMeanwhile + " was over, and the request was carried out "
+                        refused(e) + ": " + endedMeanwhile + " had expired, and the request executed "
                                 + whileItWaited(endedMeanwhile, e));
             } else if (excuse == null) {
                 refusedForNothing(e, latest);
@@ -815,7 +815,7 @@ final class Checker {
                 if (longest > 0 && e.value() > longest) {
                     find(
                             Rule.R4_7,
-                            "a refusal named a rest of " + ms(e.value()) + ", and no lease is longer than "
+                            "a refusal reported a remaining time of " + ms(e.value()) + ", but no lease lasts longer than "
                                     + ms(longest));
                 }
             }
@@ -869,19 +869,19 @@ final class Checker {
 
     private static String refused(Event e) {
         return "attempt #" + e.attempt() + " of client " + e.client()
-                + " was refused, though nobody could hold the lock";
+                + " was refused, although the lock could not have a holder";
     }
 
     private void refusedForNothing(Event e, @Nullable Life before) {
         String what = refused(e);
         if (before == null) {
             boolean other = byName.size() > 1;
-            find(other ? Rule.R1_3 : Rule.R1_2, what + ": nobody had asked for it before");
+            find(other ? Rule.R1_3 : Rule.R1_2, what + ": there was no earlier request for it");
             return;
         }
         switch (before.end) {
             case LEASE -> {
-                what += ": " + before + " had ended " + ms(e.invoked() - before.possibleEnd) + " before";
+                what += ": " + before + " had expired " + ms(e.invoked() - before.possibleEnd) + " earlier";
                 boolean foreign = anyBetween(
                         before.claimStart,
                         e.invoked(),
@@ -890,21 +890,21 @@ final class Checker {
             }
             case RELEASED -> {
                 if (before.unanswered) {
-                    find(Rule.R7_6, what + ": " + before + " had no answer, and was released");
+                    find(Rule.R7_6, what + ": " + before + " got no response and was then released");
                     return;
                 }
-                what += ": " + before + " was released " + ms(e.invoked() - before.possibleEnd) + " before";
+                what += ": " + before + " was released " + ms(e.invoked() - before.possibleEnd) + " earlier";
                 boolean waited = refusedMeanwhile(before);
-                find(waited ? Rule.R4_4 : Rule.R2_4, what + (waited ? ", and others had been refused meanwhile" : ""));
+                find(waited ? Rule.R4_4 : Rule.R2_4, what + (waited ? ", and other attempts were refused while it held the lock" : ""));
                 find(Rule.R1_2, what);
             }
             case ENDED ->
                 find(
                         refusedMeanwhile(before) ? Rule.R4_4 : Rule.R3_1,
-                        what + ": " + before + " had ended, by its renewal");
+                        what + ": " + before + " had already been reported as ended");
             case REFUSED -> find(Rule.R4_4, what + ": " + before + " had been refused");
-            case UNKNOWN -> find(Rule.C7_1, what + ": " + before + " has no answer");
-            case EVICTED, ADOPTED -> find(Rule.R1_2, what + ": " + before + " was over");
+            case UNKNOWN -> find(Rule.C7_1, what + ": " + before + " got no response");
+            case EVICTED, ADOPTED -> find(Rule.R1_2, what + ": " + before + " had been evicted or adopted");
         }
     }
 
@@ -942,9 +942,9 @@ final class Checker {
                 if (other != null && seen.add(e.name())) {
                     find(
                             Rule.R5_6,
-                            "the write with token " + e.token() + " was made of version " + e.since()
-                                    + ", and so was version " + other.value() + " of token " + other.token()
-                                    + ": one of them is lost");
+                            "the write with token " + e.token() + " was based on version " + e.since()
+                                    + ", as was version " + other.value() + " with token " + other.token()
+                                    + ": one of the two updates is lost");
                 }
             }
         }
@@ -956,9 +956,9 @@ final class Checker {
                     if (next.returned() < e.invoked() && seen.add(e.name())) {
                         find(
                                 Rule.R5_6,
-                                "the read with token " + e.token() + " gave version " + e.value() + ", "
+                                "the read with token " + e.token() + " returned version " + e.value() + ", "
                                         + ms(e.invoked() - next.returned()) + " after version " + next.value()
-                                        + " of token " + next.token() + " had been written");
+                                        + " with token " + next.token() + " had been written");
                     }
                 }
             }

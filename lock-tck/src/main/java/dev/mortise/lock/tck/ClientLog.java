@@ -175,15 +175,15 @@ final class ClientLog {
             case "late" ->
                 history.broken(new Finding(
                         Rule.R6_8,
-                        "client " + client + " held its lease #" + attempt + " (token "
-                                + token.getOrDefault(attempt, 0L) + ") still "
+                        "client " + client + " still held its lease #" + attempt + " (token "
+                                + token.getOrDefault(attempt, 0L) + ") "
                                 + ms(Long.parseLong(w[3]))
-                                + " after the deadline that it had named, and no renewal had been confirmed"));
+                                + " after the deadline that it had reported, without a confirmed renewal"));
             case "again" ->
                 history.broken(new Finding(
                         Rule.R6_8,
                         "client " + client + " held its lease #" + attempt + " (token "
-                                + token.getOrDefault(attempt, 0L) + ") again after it had been over"));
+                                + token.getOrDefault(attempt, 0L) + ") again after the lease had ended"));
             case "release" -> {
                 held.remove(attempt);
                 releasing.put(attempt, at);
@@ -216,7 +216,7 @@ final class ClientLog {
             case "written" -> wrote(attempt, writing.remove(attempt), Outcome.DONE, at);
             case "rejected" -> wrote(attempt, writing.remove(attempt), Outcome.REFUSED, at);
             case "unwritten" -> wrote(attempt, writing.remove(attempt), Outcome.UNKNOWN, at);
-            default -> throw new IllegalStateException("a client process wrote " + Arrays.toString(w));
+            default -> throw new IllegalStateException("unexpected log entry from a client process: " + Arrays.toString(w));
         }
     }
 

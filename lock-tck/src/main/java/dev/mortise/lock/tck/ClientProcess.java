@@ -225,7 +225,7 @@ class ClientProcess {
             case "read" -> inTurn(number, words[2], this::read);
             case "write" -> inTurn(number, words[2], this::write);
             case "detach" -> inTurn(number, words[2], this::detach);
-            default -> throw new IllegalArgumentException(words[1] + " is not known");
+            default -> throw new IllegalArgumentException("unknown command: " + words[1]);
         }
     }
 
@@ -275,7 +275,7 @@ class ClientProcess {
     private ProtectedResource resource() {
         ProtectedResource accessed = resource;
         if (accessed == null) {
-            throw new IllegalStateException("not opened");
+            throw new IllegalStateException("the protected resource is not open");
         }
         return accessed;
     }
@@ -480,7 +480,7 @@ class ClientProcess {
         try {
             TimeUnit.MILLISECONDS.sleep(LOOK);
         } catch (InterruptedException e) {
-            throw new IllegalStateException("nobody interrupts this", e);
+            throw new IllegalStateException("unexpected interrupt", e);
         }
     }
 

@@ -53,7 +53,7 @@ final class DetachTrials {
         Check polled = (ticket, which) -> {
             long latest = calls.latestEnd(ticket.lease());
             Grant grant = calls.acquireBy(latest, next, ticket.name(), which + " blocked the lock after its lease");
-            require(Calls.overdue(ticket), which + " gave up the lock before the end of its lease");
+            require(Calls.overdue(ticket), which + " freed the lock before the end of its lease");
             next.release(grant.claim());
         };
         // A quarantine may begin only when somebody finds the expired claim.

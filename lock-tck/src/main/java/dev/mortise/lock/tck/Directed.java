@@ -75,7 +75,7 @@ final class Directed {
         } catch (Broken e) {
             return e.getMessage();
         } catch (LockStoreException e) {
-            return "a store that is well did not answer: " + e;
+            return "a call to a healthy store failed: " + e;
         }
     }
 
@@ -100,17 +100,17 @@ final class Directed {
             Guarantees g = client.guarantees();
             require(
                     g.toString().equals(client.guarantees().toString()),
-                    "two calls answered differently: " + g + " and " + client.guarantees());
+                    "two calls of guarantees() returned different results: " + g + " and " + client.guarantees());
             require(
                     !g.shortestLease().isNegative()
                             && !g.shortestLease().isZero()
                             && g.shortestLease().compareTo(g.longestLease()) <= 0,
-                    "leases from " + g.shortestLease() + " to " + g.longestLease());
-            require(!g.granularity().isNegative() && !g.granularity().isZero(), "a granularity of " + g.granularity());
+                    "invalid range of leases: from " + g.shortestLease() + " to " + g.longestLease());
+            require(!g.granularity().isNegative() && !g.granularity().isZero(), "the granularity must be positive, but is " + g.granularity());
             for (Duration lease : List.of(g.shortestLease(), delays.shortLease(g, 1), delays.longLease(g))) {
                 require(
                         g.freedWithin(lease).compareTo(lease) >= 0,
-                        "a lease of " + lease + " freed within " + g.freedWithin(lease));
+                        "freedWithin(" + lease + ") is shorter than the lease: " + g.freedWithin(lease));
             }
         }
     }
@@ -125,7 +125,7 @@ final class Directed {
             if (!g.outlivesClient()) {
                 try {
                     Optional<Grant> adopted = other.adopt(grant, heir);
-                    throw new Broken("outlivesClient is not declared, and adopt answered " + adopted);
+                    throw new Broken("outlivesClient is not declared, so adopt must throw IllegalStateException, but it returned " + adopted);
                 } catch (IllegalStateException e) {
                     return;
                 } finally {
@@ -140,10 +140,10 @@ final class Directed {
                     - Event.margin(grant.lease().toNanos());
             require(
                     attempt.grant().isEmpty() || System.nanoTime() >= deadline,
-                    "outlivesClient is declared, and another got the lock right after the close of its holder's client");
+                    "outlivesClient is declared, but another client got the lock right after the holder's client closed");
             require(
                     other.adopt(grant, heir).isPresent() || System.nanoTime() >= deadline,
-                    "outlivesClient is declared, and a claim whose client was closed had no heir");
+                    "outlivesClient is declared, but a claim could not be adopted after its client closed");
             other.release(heir);
         }
     }
@@ -159,10 +159,10 @@ final class Directed {
             } catch (RuntimeException e) {
                 throw new Broken("the second close threw " + e);
             }
-            String what = "after the close of another client, ";
+            String what = "after another client closed, ";
             try {
-                require(other.renew(List.of(held)).ended().isEmpty() || overdue(held), what + "a live claim had ended");
-                require(other.release(held.claim()) || overdue(held), what + "a live claim was gone at its release");
+                require(other.renew(List.of(held)).ended().isEmpty() || overdue(held), what + "a live claim was reported as ended");
+                require(other.release(held.claim()) || overdue(held), what + "the release of a live claim returned false");
             } catch (RuntimeException e) {
                 throw new Broken(what + "a call threw " + e);
             }
@@ -182,11 +182,11 @@ final class Directed {
                 try {
                     Attempt a = one.acquire(first, Duration.ZERO);
                     Attempt b = other.acquire(second, Duration.ZERO);
-                    require(a.grant().isPresent() && b.grant().isPresent(), "not held at a time: " + both);
-                    require(one.release(first), "release of the first did not find it: " + both);
+                    require(a.grant().isPresent() && b.grant().isPresent(), "two different names could not be held at the same time: " + both);
+                    require(one.release(first), "releasing the first name returned false: " + both);
                     require(
                             other.renew(List.of(b.grant().get())).ended().isEmpty(),
-                            "release of the first ended the second: " + both);
+                            "releasing the first name ended the claim of the second: " + both);
                 } catch (RuntimeException e) {
                     throw new Broken(both + ": " + e);
                 } finally {
@@ -206,13 +206,13 @@ final class Directed {
                 try {
                     require(
                             client.acquire(claim, Duration.ZERO).grant().isPresent(),
-                            "free, and not granted: " + Names.show(name));
+                            "a free lock was not granted: " + Names.show(name));
                     require(
                             other.acquire(claim(name, lease), Duration.ZERO)
                                     .grant()
                                     .isEmpty(),
-                            "granted twice: " + Names.show(name));
-                    require(client.release(claim), "held, and not found by release: " + Names.show(name));
+                            "the lock was granted twice: " + Names.show(name));
+                    require(client.release(claim), "releasing a held lock returned false: " + Names.show(name));
                 } catch (RuntimeException e) {
                     throw new Broken(Names.show(name) + ": " + e);
                 }
@@ -230,8 +230,8 @@ final class Directed {
             Claim claim = claim(held.name(), held.lease());
             Call call = new Call(() -> other.acquire(claim, Duration.ZERO));
             try {
-                Attempt attempt = call.within(delays.longest(), "acquire with zero patience waits on a held lock");
-                require(attempt.grant().isEmpty(), "granted although held");
+                Attempt attempt = call.within(delays.longest(), "acquire with zero patience on a held lock did not return");
+                require(attempt.grant().isEmpty(), "a held lock was granted");
             } finally {
                 call.stop();
                 other.release(claim);
@@ -249,8 +249,8 @@ final class Directed {
             Call call = new Call(() -> other.acquire(claim, delays.shortLease()));
             try {
                 Attempt attempt = call.within(
-                        delays.longest(), "acquire with a patience of " + delays.shortLease() + " has not come back");
-                require(attempt.grant().isEmpty(), "granted although held");
+                        delays.longest(), "acquire with a patience of " + delays.shortLease() + " did not return");
+                require(attempt.grant().isEmpty(), "a held lock was granted");
             } finally {
                 call.stop();
                 other.release(claim);
@@ -279,11 +279,11 @@ final class Directed {
                         one.release(held);
                     }
                     Attempt attempt =
-                            call.within(patience.plus(delays.longest()), "a waiter has not come back from its wait");
+                            call.within(patience.plus(delays.longest()), "a waiting acquire did not return");
                     require(
                             attempt.grant().isPresent(),
-                            "a waiter with a patience of " + patience + " got nothing, although the lock was "
-                                    + (expires ? "left to itself" : "released") + " right after it began to wait");
+                            "a waiter with a patience of " + patience + " did not get the lock, although it was "
+                                    + (expires ? "left to expire" : "released") + " right after the wait began");
                 } finally {
                     call.stop();
                     waiter.release();
@@ -302,8 +302,8 @@ final class Directed {
             Claim refused = claim(held.name(), held.lease());
             Call call = new Call(() -> other.acquire(refused, delays.shortLease()));
             try {
-                Attempt attempt = call.within(delays.longest(), "acquire has not come back");
-                require(attempt.grant().isEmpty(), "granted although held");
+                Attempt attempt = call.within(delays.longest(), "acquire did not return");
+                require(attempt.grant().isEmpty(), "a held lock was granted");
                 one.release(held);
                 free(third, held.name(), "after a refused wait");
             } finally {
@@ -331,7 +331,7 @@ final class Directed {
             try {
                 TimeUnit.NANOSECONDS.sleep(times * delays.shortLease().toNanos() / 3);
                 call.stop();
-                call.end(delays.longest(), "an interrupted acquire has not come back");
+                call.end(delays.longest(), "an interrupted acquire did not return");
             } finally {
                 other.release(waiting);
                 one.release(held);
@@ -344,7 +344,7 @@ final class Directed {
                 Thread.currentThread().interrupt();
                 return other.acquire(claim, Duration.ZERO);
             });
-            early.end(delays.longest(), "an acquire of an interrupted thread has not come back");
+            early.end(delays.longest(), "an acquire by an interrupted thread did not return");
             other.release(claim);
             free(third, claim.name(), "after an acquire by an interrupted thread and its release");
         }
@@ -367,17 +367,17 @@ final class Directed {
                 TimeUnit.NANOSECONDS.sleep(wait.toNanos());
                 one.release(held);
                 Attempt attempt = call.within(
-                        delays.longest().plus(delays.longest()), "a waiter has not come back from its wait");
-                require(attempt.grant().isPresent(), "a waiter got nothing, although the lock was released");
+                        delays.longest().plus(delays.longest()), "a waiting acquire did not return");
+                require(attempt.grant().isPresent(), "a waiter did not get the lock, although it was released");
                 Grant grant = attempt.grant().get();
                 Renewal renewal = other.renew(List.of(grant));
-                require(renewal.ended().isEmpty() || overdue(grant), "the grant of a long wait had ended at once");
+                require(renewal.ended().isEmpty() || overdue(grant), "the grant after a long wait had already ended");
                 Grant live = renewal.live().isEmpty() ? grant : renewal.live().get(0);
                 Claim next = claim(held.name(), shortLease);
                 Attempt second = third.acquire(next, Duration.ZERO);
                 boolean over = overdue(live);
                 third.release(next);
-                require(second.grant().isEmpty() || over, "another got the lock beside the grant of a long wait");
+                require(second.grant().isEmpty() || over, "another client got the lock while the grant after a long wait was live");
             } finally {
                 call.stop();
                 waiter.release();

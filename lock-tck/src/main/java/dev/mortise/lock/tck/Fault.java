@@ -3,51 +3,55 @@ package dev.mortise.lock.tck;
 import dev.mortise.lock.spi.StoreEvent;
 
 /**
- * What the kit lets befall a store and the way to it, as {@link Faults#begin} does it. Each stands for an event of {@link
- * dev.mortise.lock.spi.Guarantees}: a backend that declares to survive the event is put through every one of its faults
- * that can be had.
+ * A fault that the kit injects into a store or its network through {@link Faults#begin}. Each fault is one case of an
+ * event in {@link dev.mortise.lock.spi.Guarantees}. If a backend declares that it survives an event, the kit injects
+ * every fault of that event that the test setup supports.
  *
- * <p>"Ends" is the close of what {@code begin} returned. From then on the store is well, and answers.
+ * <p>A fault starts when {@code begin} returns, and ends when the result of {@code begin} is closed. From then on the
+ * store must be healthy and respond.
  */
 public enum Fault {
-    /** All connections of all clients break at once; new ones can be made. It is over when it has begun. */
+    /** All connections of all clients break at once; new connections work. This fault has no duration. */
     CONNECTIONS_BROKEN(StoreEvent.CONNECTION_LOSS),
-    /** What clients and servers send each other is lost, and no connection breaks, until it ends. */
+    /** All traffic between clients and servers is dropped until the fault ends. Connections stay open meanwhile. */
     NETWORK_GONE(StoreEvent.CONNECTION_LOSS),
-    /** Requests take effect, and their answers are lost; no connection breaks until it ends, and then those do. */
+    /** Requests take effect, but their responses are lost. The affected connections break only when the fault ends. */
     REPLIES_LOST(StoreEvent.CONNECTION_LOSS),
     /**
-     * What is sent over the connections that are there now is kept, and arrives when it ends, also if its sender has given
-     * up; connections that are made meanwhile work.
+     * Requests on existing connections are held back and delivered when the fault ends, even if the sender has given
+     * up. Connections opened during the fault work.
      */
     REQUESTS_LATE(StoreEvent.CONNECTION_LOSS),
-    /** The server's process, all of them where there are several, stands still until it ends, as by SIGSTOP. */
+    /** All server processes are paused, as by SIGSTOP, until the fault ends. */
     SERVER_STOPPED(StoreEvent.CONNECTION_LOSS),
-    /** The server's process, each one where there are several, is killed, and started again with its data when it ends. */
+    /** All server processes are killed, and restart with their data when the fault ends. */
     SERVER_KILLED(StoreEvent.STORE_RESTART),
-    /** As {@link #SERVER_KILLED}, and starts without any data. Where there are several, so many that it shows. */
+    /**
+     * Like {@link #SERVER_KILLED}, but the server restarts without data. With several servers, enough of them lose
+     * their data for the loss to be visible.
+     */
     DATA_LOST(StoreEvent.RESTART_WITHOUT_DATA),
-    /** As {@link #SERVER_KILLED}, and starts with a copy of its data that was made before the fault began. */
+    /** Like {@link #SERVER_KILLED}, but the server restarts with a copy of its data from before the fault. */
     DATA_OLD(StoreEvent.RESTART_WITHOUT_DATA),
-    /** The server that leads is killed, and another has taken over when it has begun; it comes back when it ends. */
+    /** The leader is killed, and restarts when the fault ends. Another server has taken over when the fault starts. */
     LEADER_KILLED(StoreEvent.FAILOVER),
     /**
-     * The server that leads is cut off from the other servers, and not from clients that are connected to it; another has
-     * taken over when it has begun, and new clients find that one. The network is whole again when it ends.
+     * The leader is partitioned from the other servers, but not from its connected clients. Another server has taken
+     * over when the fault starts, and new clients find that server. The partition heals when the fault ends.
      */
     LEADER_CUT_OFF(StoreEvent.FAILOVER),
-    /** The server that leads stands still, and another has taken over when it has begun; it goes on when it ends. */
+    /** The leader is paused, and resumes when the fault ends. Another server has taken over when the fault starts. */
     LEADER_STOPPED(StoreEvent.FAILOVER),
-    /** As many servers are killed as may be lost; they come back when it ends. */
+    /** As many servers are killed as the store tolerates. They restart when the fault ends. */
     MINORITY_KILLED(StoreEvent.MINORITY_LOSS),
     /**
-     * As many servers as may be lost, none of which leads, are cut off from the others, and not from clients that are
-     * connected to them. The network is whole again when it ends.
+     * As many followers as the store tolerates are partitioned from the other servers, but not from their connected
+     * clients. The partition heals when the fault ends.
      */
     MINORITY_CUT_OFF(StoreEvent.MINORITY_LOSS),
-    /** The wall clock of the store, or of one server, goes an hour ahead until it ends. */
+    /** The wall clock of the store, or of one server, is set one hour ahead until the fault ends. */
     CLOCK_FORWARD(StoreEvent.STORE_CLOCK_STEP),
-    /** The wall clock of the store, or of one server, goes an hour back until it ends. */
+    /** The wall clock of the store, or of one server, is set one hour back until the fault ends. */
     CLOCK_BACK(StoreEvent.STORE_CLOCK_STEP);
 
     private final StoreEvent event;
@@ -56,7 +60,7 @@ public enum Fault {
         this.event = event;
     }
 
-    /** The event that it is one case of. */
+    /** The event that this fault causes. */
     public StoreEvent event() {
         return event;
     }

@@ -82,7 +82,7 @@ final class FaultRules {
     /** Why a rule was not put to the test. */
     String unseen(Rule rule) {
         if (!settings.alone()) {
-            return "others use this store, and nothing may befall it; not tested: " + notTested.keySet();
+            return "faults are not injected into a shared store; not tested: " + notTested.keySet();
         }
         if (rule == Rule.R7_10) {
             return "this test setup cannot inject " + Fault.REQUESTS_LATE;
@@ -91,7 +91,7 @@ final class FaultRules {
             return "no advance was confirmed";
         }
         return rule == Rule.R6_6
-                ? "no event can be caused here that is not declared"
+                ? "this test setup cannot cause any undeclared event"
                 : "this test setup cannot inject any of the declared faults";
     }
 
@@ -106,7 +106,7 @@ final class FaultRules {
     /** Causes everything that can be caused. */
     void run() throws Exception {
         if (!settings.alone()) {
-            declared().forEach(event -> notTested.put(event, "others use this store"));
+            declared().forEach(event -> notTested.put(event, "the store is shared with other users"));
             return;
         }
         Set<Fault> possible = EnumSet.noneOf(Fault.class);
@@ -133,7 +133,7 @@ final class FaultRules {
                 }
             }
             if (seldom && !isShown(event)) {
-                notTested.put(event, "caused, and not seen to do the harm that it does now and then");
+                notTested.put(event, "injected, but its occasional damage was not observed");
             } else {
                 unsafe(event, faults);
             }
@@ -145,7 +145,7 @@ final class FaultRules {
     private void declarations(Set<StoreEvent> events) {
         for (StoreEvent event : notTested.keySet()) {
             if (events.contains(event)) {
-                missing(event + " is in Faults.impossible(), and a fault of it in Faults.possible()");
+                missing(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
             }
         }
         tries.merge(Rule.R6_1, CAUSED_BY_THE_KIT.size(), Integer::sum);
@@ -154,11 +154,11 @@ final class FaultRules {
             if (!events.contains(event) && !notTested.containsKey(event)) {
                 List<Fault> own = new ArrayList<>(EnumSet.allOf(Fault.class));
                 own.removeIf(fault -> fault.event() != event);
-                missing(event + " is declared, and no fault of it can be caused here: "
+                missing(event + " is declared, but this test setup cannot inject any of its faults: "
                         + (store.faults().isEmpty()
                                 ? "Store.faults() is empty"
                                 : "Faults.possible() has none of " + own)
-                        + "; return one of " + own + " there and let Faults.begin() do it, or do not declare " + event);
+                        + "; add one of " + own + " to Faults.possible() and implement it in Faults.begin(), or do not declare " + event);
             }
         }
     }
@@ -203,9 +203,9 @@ final class FaultRules {
                         faults.toString(),
                         new Finding(
                                 Rule.R6_6,
-                                event + " is not in " + String.join(" and ", held) + ", and " + faults
+                                event + " is not in " + String.join(" and ", held) + ", but " + faults
                                         + " did not break " + (held.size() == 1 ? "it" : "either") + " in " + TRIES
-                                        + " tries: too little is declared, or the fault does not take away what it should"),
+                                        + " tries: declare the event, or check that the fault destroys what it should"),
                         new History()));
     }
 
@@ -326,7 +326,7 @@ final class FaultRules {
         what.append(
                 lost
                         ? "; an update was lost"
-                        : refused ? "; the resource refused the write with the older token, and lost nothing" : "");
+                        : refused ? "; the resource rejected the write with the older token, and no update was lost" : "");
         findings.addShown(new Findings.Shown(fault, what.toString(), exclusion, tokens, history));
     }
 

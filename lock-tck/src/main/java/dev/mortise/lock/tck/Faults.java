@@ -9,81 +9,82 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 
-/** Faults between the clients of a {@link Store} and its servers, and of those themselves. For any thread. */
+/** Injects faults into the servers of a {@link Store} and the network to them. Must be thread-safe. */
 public interface Faults {
 
     /**
-     * From now on each answer of the store reaches its client this much later than it was given, for all clients of the
-     * store. Less than the call timeout.
+     * Delays every response from the store to any client by this duration, from now on. The delay is shorter than the
+     * call timeout.
      */
     void delayReplies(Duration by);
 
     /**
-     * The next request of any client takes effect, and its answer is lost: the call fails, as it does when a connection
-     * breaks at that moment, unless the client asks again by itself.
+     * Lets the next request of any client take effect, and drops its response. The call fails as if the connection had
+     * broken at that moment, unless the client retries on its own.
      *
-     * @return whether that has befallen a request; for any thread, also after {@link #heal}
+     * @return reports whether a response was dropped; callable from any thread, also after {@link #heal}
      */
     BooleanSupplier loseReply();
 
     /**
-     * Holds up the requests for this name: from the return of this method until what it returned is closed, each one that
-     * any client sends waits. It is neither carried out nor refused meanwhile, and carried out then, as if it had just come.
-     * Where one name cannot be held up alone, requests for others wait too. Time goes on: what ends meanwhile has ended,
-     * within what the backend declares, when requests are carried out again.
+     * Blocks all clients' requests for this name, from the return of this method until its result is closed. A blocked
+     * request is neither executed nor refused; it executes afterwards as if it had just arrived. If the store cannot
+     * block a single name, requests for other names may wait too. Time keeps running: a lease that expires meanwhile
+     * must have ended, within the backend's declared bound, when requests execute again.
      *
-     * <p>The farther a request comes before it waits, the more it shows. Best is one that has begun, and waits for a lock
-     * that another transaction has on the row, the table or the file: it may have looked at the clock already. {@code CLIENT
-     * PAUSE}, or a signal that stops the server for a while, holds it up at the door. The signal will not do where it is the
-     * server that has to notice the end of a lease, because it then notices too late. A proxy that keeps requests back does
-     * for every store, and shows least.
+     * <p>The further a request gets before it blocks, the more bugs the test can find. Ideally it has started and waits
+     * for another transaction's lock on the row, table or file, because it may already have read the clock.
+     * {@code CLIENT PAUSE}, or a signal that pauses the server, blocks it before it starts. Do not use a signal if the
+     * server itself has to detect the expiry of a lease, because it would detect it too late. A proxy that holds
+     * requests back works for every store, but finds the fewest bugs.
      *
-     * <p>The kit holds up one name at a time, mostly for half a lease, and at most until shortly after the latest end that is
-     * declared for one: less than the call timeout, or the calls that wait only fail. It does not {@link Store#evict}
-     * meanwhile, and closes once, mostly from another thread, while the thread that called this waits for the answer to a
-     * request. {@link #heal} does not end it.
+     * <p>The kit blocks one name at a time, usually for half a lease, and at most until shortly after a lease's latest
+     * declared expiry. That must be less than the call timeout, or the blocked calls simply fail. The kit does not call
+     * {@link Store#evict} meanwhile. It closes the result once, usually from another thread, while the thread that
+     * called this method waits for a response. {@link #heal} does not end the block.
      *
-     * @return what ends it at once when it is closed; empty if requests cannot be held up here, and a rule that needs it is
-     *     skipped
-     * @throws Exception if it could not be done, which ends the run of the kit, as one at the close does
+     * @return a handle that ends the block immediately when closed; empty if this setup cannot block requests, in which
+     *     case the rules that need it are skipped
+     * @throws Exception if requests could not be blocked; this aborts the run, as does an exception from the handle
      */
     default Optional<AutoCloseable> holdUp(String name) throws Exception {
         return Optional.empty();
     }
 
     /**
-     * The faults that {@link #begin} can cause here. A declared event that has none of its own fails the kit, and so does one
-     * that is not declared and none of whose faults breaks anything: it need not be each of them that does.
+     * The faults that {@link #begin} can inject. The kit fails if a declared event has no fault in this set. It also
+     * fails if an undeclared event has faults in this set and none of them breaks a guarantee; one that does is enough.
      */
     default Set<Fault> possible() {
         return Set.of();
     }
 
     /**
-     * The events that cannot befall this store as it is set up here, each with the reason, such as {@code one server has
-     * none that takes over}: the report says that they were not tested. Not for what is merely hard to cause.
+     * The events that cannot occur in this setup, each with a reason such as {@code a single server has no standby}.
+     * The report lists them as not tested. Do not list events that are merely hard to cause.
      */
     default Map<StoreEvent, String> impossible() {
         return Map.of();
     }
 
     /**
-     * Events that do harm here only now and then, so that one which is not declared may pass without any being seen. They
-     * are caused once, and rule 6.6 does not ask for more.
+     * The events that only occasionally break a guarantee in this setup. If such an event is not declared, the kit
+     * causes it once, and rule 6.6 does not require that a violation is observed.
      */
     default Set<StoreEvent> seldom() {
         return Set.of();
     }
 
     /**
-     * Lets this befall the store, and returns when it has: for all clients, those of other processes included. The kit
-     * begins one at a time, and calls no other method of this interface until it has ended.
+     * Injects the fault for all clients, including those in other processes, and returns once it is in effect. The kit
+     * injects one fault at a time, and calls no other method of this interface until the fault has ended.
      *
-     * @return what ends it, and returns when the store is well again and answers; closed once, from any thread
-     * @throws Exception if it could not be done, which ends the run of the kit, as one at the close does
+     * @return a handle whose {@code close} ends the fault and returns when the store is healthy and responds; closed
+     *     once, from any thread
+     * @throws Exception if the fault could not be injected; this aborts the run, as does an exception from the handle
      */
     default AutoCloseable begin(Fault fault) throws Exception {
-        throw new UnsupportedOperationException(fault + " cannot be caused here");
+        throw new UnsupportedOperationException("this test setup cannot inject " + fault);
     }
 
     /**
@@ -105,21 +106,22 @@ public interface Faults {
      * @param member from zero, in ascending order
      */
     default void restartMember(int member) throws Exception {
-        throw new UnsupportedOperationException("no member can be restarted here");
+        throw new UnsupportedOperationException("this test setup cannot restart a member");
     }
 
     /**
-     * Sends a signal to a process, as {@code kill} does: a means for {@link #begin}. After {@code STOP} it returns when all
-     * threads of the process stand still. That takes some time on a busy machine, {@code kill} does not wait for it, and the
-     * server answers meanwhile. One that has ended gets none.
+     * Sends a signal to a process, like {@code kill}; a helper for {@link #begin}. After {@code STOP} it waits until
+     * all threads of the process have stopped. {@code kill} does not wait, and on a busy machine the server can keep
+     * responding for a while. A process that has exited is ignored.
      *
-     * @param name such as {@code STOP} or {@code CONT}
-     * @throws IllegalStateException if it could not be sent, or the process goes on for half a minute
+     * @param name the signal, such as {@code STOP} or {@code CONT}
+     * @throws IllegalStateException if the signal could not be sent, or the process still runs 30 seconds after
+     *     {@code STOP}
      */
     static void signal(String name, long pid) {
         Signals.send(name, pid);
     }
 
-    /** Ends {@link #delayReplies}, and {@link #loseReply} if that has befallen nobody yet. */
+    /** Ends {@link #delayReplies}, and cancels a {@link #loseReply} that has not dropped a response yet. */
     void heal();
 }

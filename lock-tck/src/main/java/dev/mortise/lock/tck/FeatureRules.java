@@ -28,7 +28,7 @@ final class FeatureRules {
 
     static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
         if (settings.replay() != null) {
-            return RuleResult.skipped(rule, "the script that was played does not show it");
+            return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
         }
         RuleResult result;
         try {

@@ -131,7 +131,7 @@ final class Findings {
             int all = many.values().stream().mapToInt(n -> n).sum();
             boolean neverNo = each.getKey() == Op.ACQUIRE && many.getOrDefault(Outcome.REFUSED, 0) == 0;
             if (unknown >= 8 && (unknown * 5 > all || neverNo)) {
-                return unknown + " of " + all + " calls (" + each.getKey() + ") had no answer; the last: "
+                return unknown + " of " + all + " calls (" + each.getKey() + ") got no response; last error: "
                         + unanswered.get(each.getKey());
             }
         }

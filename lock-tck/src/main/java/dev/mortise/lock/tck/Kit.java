@@ -101,7 +101,7 @@ final class Kit implements AutoCloseable {
             return RuleResult.skipped(rule, undeclared);
         }
         if (!settings.alone() && (FaultRules.has(rule) || NEED_FAULTS.contains(rule.scope))) {
-            return RuleResult.skipped(rule, "no fault is caused in a store that others use");
+            return RuleResult.skipped(rule, "faults are not injected into a shared store");
         }
         if (FaultRules.has(rule)) {
             return judgeByFaults(rule);
@@ -159,7 +159,7 @@ final class Kit implements AutoCloseable {
         Unanswered.Tried tried =
                 Unanswered.test(rule, store, clients.guarantees(), settings.delays(), settings.prefix());
         if (tried.seen() != null) {
-            Scenario scenario = new Scenario("a test of its own; see Unanswered.java", List.of());
+            Scenario scenario = new Scenario("a dedicated test; see Unanswered.java", List.of());
             Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
             return failed(
                     new Failure(scenario, lease, new Finding(rule, tried.seen()), tried.history(), false),
@@ -204,7 +204,7 @@ final class Kit implements AutoCloseable {
             if (!others.isEmpty()) {
                 runner.playAll();
                 // All other rules first, whatever the order of the tests.
-                progress.phase("tests of one rule each", () -> {
+                progress.phase("single-rule tests", () -> {
                     for (Rule rule : others) {
                         judge(rule);
                     }
@@ -212,7 +212,7 @@ final class Kit implements AutoCloseable {
             }
             FaultRules begun = new FaultRules(store, settings, clients.guarantees(), findings, progress);
             try {
-                progress.phase("faults of the store", begun::run);
+                progress.phase("store faults", begun::run);
             } catch (Exception e) {
                 faultRulesThrew = e;
                 throw e;
@@ -232,12 +232,12 @@ final class Kit implements AutoCloseable {
             return "this test setup cannot make a request wait in the store";
         }
         if (rule == Rule.R4_7 && findings.tries(Rule.R4_4) > 0) {
-            return "no refusal named a rest, which a backend need not";
+            return "no refusal reported a remaining time, which is optional";
         }
         if (settings.replay() != null) {
-            return "the script that was played does not show it";
+            return "the replayed script does not exercise this rule";
         }
-        return "nothing came to the point where it shows, so slow was the store or the machine; try"
+        return "the store or the machine was too slow for any test to exercise this rule; try"
                 + (settings.alone() ? " -Dmortise.tck.scale=4" : " again when they are less busy");
     }
 
@@ -245,7 +245,7 @@ final class Kit implements AutoCloseable {
         Rule rule = failure.finding().rule();
         boolean shrinks = !failure.scenario().steps().isEmpty();
         if (shrinks) {
-            progress.print("rule " + rule.number() + " is broken; looking for the shortest scenario that shows it");
+            progress.print("rule " + rule.number() + " is broken; searching for the shortest failing scenario");
         }
         Failure best = shrinker.shrink(failure);
         return RuleResult.failed(failure, best, tried, settings.seed());

@@ -81,7 +81,7 @@ final class LiveStore implements Store {
 
     @Override
     public void evict(String name) {
-        throw new UnsupportedOperationException("in " + parsed + " nothing is evicted");
+        throw new UnsupportedOperationException("the kit does not evict claims in the shared store " + parsed);
     }
 
     @Override
@@ -203,12 +203,12 @@ final class LiveStore implements Store {
 
         private void begin(Claim claim) {
             if (!claim.name().startsWith(prefix)) {
-                throw new IllegalStateException("the kit may not touch " + Claim.printable(claim.name()));
+                throw new IllegalStateException("the kit may not use a name outside its prefix: " + Claim.printable(claim.name()));
             }
             gate.readLock().lock();
             if (ended) {
                 gate.readLock().unlock();
-                throw new IllegalStateException("the run was ended");
+                throw new IllegalStateException("the run has ended");
             }
             open.add(claim);
         }

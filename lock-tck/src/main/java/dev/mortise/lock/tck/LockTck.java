@@ -21,8 +21,8 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.opentest4j.TestAbortedException;
 
 /**
- * The compatibility kit. Extend it in the tests of a backend, and each rule of {@code docs/spec.md} that a backend can
- * break is a test, with the rule's number in its name:
+ * The compatibility kit. Extend this class in a backend's tests to get one test for each backend rule of
+ * {@code docs/spec.md}, with the rule's number in its name:
  *
  * <pre>{@code
  * class MyBackendTest extends LockTck {
@@ -33,12 +33,12 @@ import org.opentest4j.TestAbortedException;
  * }
  * }</pre>
  *
- * <p>A failure says which rule, why there is such a rule, what was seen, what to look at, and the shortest scenario found
- * that shows it. A rule that does not apply to what the backend declares is skipped, with the reason. A page of text on the
- * run is written to {@code target/lock-tck/}.
+ * <p>A failure gives the rule, its reason, the observation, what to check, and the shortest failing scenario found. A
+ * rule that does not apply to the backend's declaration is skipped with a reason. The kit writes an HTML and a JSON
+ * report to {@code target/lock-tck/}.
  *
- * <p>System properties: {@code mortise.tck.seed} and {@code mortise.tck.scenarios} choose the generated scenarios; {@code
- * mortise.tck.scale} makes all leases and limits longer, for slow stores and machines.
+ * <p>System properties: {@code mortise.tck.seed} and {@code mortise.tck.scenarios} select the generated scenarios;
+ * {@code mortise.tck.scale} multiplies all leases and time limits, for slow stores and machines.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Execution(ExecutionMode.SAME_THREAD)
@@ -47,7 +47,7 @@ public abstract class LockTck {
     private Instant started = Instant.EPOCH;
     private long began;
 
-    /** For the tests of a backend. */
+    /** Constructor for a backend's test class. */
     protected LockTck() {}
 
     /** The store under test, empty and running. Called once; the kit closes it. */
@@ -87,14 +87,15 @@ public abstract class LockTck {
     }
 
     /**
-     * Judges these rules alone, for a test that a mistake is found. A report is written into {@code
-     * target/lock-tck/broken/}.
+     * Checks only the given rules, for a test that asserts that the kit detects a bug. Writes a report to
+     * {@code target/lock-tck/broken/}.
      *
-     * @param store is closed
-     * @param numbers as {@code 1.1}; none for all. A rule of chapter 8 counts only if it is named
-     * @return by number, what a test would fail with, of each that is broken
-     * @throws IllegalArgumentException if there is no rule of a number
-     * @throws Exception if the store threw what ends the run of the kit
+     * @param store the store under test; this method closes it
+     * @param numbers rule numbers such as {@code 1.1}, or none for all rules. A rule of chapter 8 counts only if it is
+     *     listed
+     * @return the failure message of each broken rule, keyed by rule number
+     * @throws IllegalArgumentException if a rule number is unknown
+     * @throws Exception if the store threw an exception that aborts the run
      */
     public static Map<String, String> broken(Store store, String... numbers) throws Exception {
         Instant started = Instant.now();
@@ -105,7 +106,7 @@ public abstract class LockTck {
         rules.forEach(rule -> unknown.removeIf(rule.number()::equals));
         if (!unknown.isEmpty()) {
             try (store) {
-                throw new IllegalArgumentException("numbers: there is no rule " + unknown.get(0));
+                throw new IllegalArgumentException("numbers: unknown rule " + unknown.get(0));
             }
         }
         rules.removeIf(rule -> numbers.length > 0 && !List.of(numbers).contains(rule.number()));
@@ -136,7 +137,7 @@ public abstract class LockTck {
     private void judge(Rule rule) throws Exception {
         Kit run = kit;
         if (run == null) {
-            throw new IllegalStateException("there is no store");
+            throw new IllegalStateException("the store was not opened");
         }
         RuleResult result = run.judge(rule);
         switch (result.status()) {

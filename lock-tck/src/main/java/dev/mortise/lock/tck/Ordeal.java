@@ -187,14 +187,14 @@ final class Ordeal {
                 if (isSilence()) {
                     holder.untilItsEnd();
                 }
-                ended(during, "the fault lasts");
+                ended(during, "during the fault");
             } finally {
                 closing = System.nanoTime();
                 close(end);
                 over = System.nanoTime();
                 recorder.history.add(Event.of(-1, -1, name(fault), Op.FAULT, Outcome.DONE, from, over));
             }
-            ended(List.of(stream), "the fault was over");
+            ended(List.of(stream), "after the fault had ended");
             lies();
             tooLate();
 
@@ -208,8 +208,8 @@ final class Ordeal {
             access(held, Op.WRITE);
             access(renewed, Op.WRITE);
             stopLoad = true;
-            ended(load, "the fault was over");
-            ended(List.of(contender), "the fault was over");
+            ended(load, "after the fault had ended");
+            ended(List.of(contender), "after the fault had ended");
             untilAcknowledged(waitedFor);
             waited(waiter);
             holder.end();
@@ -271,7 +271,7 @@ final class Ordeal {
                 late = true;
             }
             if (comer != null) {
-                ended(List.of(coming), "the fault was over");
+                ended(List.of(coming), "after the fault had ended");
             }
         }
 
@@ -308,7 +308,7 @@ final class Ordeal {
                 broken(
                         Rule.R6_4,
                         "w",
-                        "a client that has waited since before the fault got nothing for " + most.toMillis()
+                        "a client that had been waiting since before the fault did not get the lock within " + most.toMillis()
                                 + " ms, although the lock was released");
             }
             waiter.interrupt();
@@ -394,7 +394,7 @@ final class Ordeal {
         try {
             end.close();
         } catch (Exception e) {
-            throw new IllegalStateException("the end of Faults.begin(" + fault + ") threw", e);
+            throw new IllegalStateException("closing the result of Faults.begin(" + fault + ") threw", e);
         }
     }
 
@@ -413,9 +413,9 @@ final class Ordeal {
                 broken(
                         e.op() == Op.RENEW ? Rule.R6_8 : Rule.R6_5,
                         asked,
-                        e.op() + " of " + asked + " was answered with " + (e.outcome() == Outcome.DONE ? "yes" : "no")
-                                + " in the middle of " + fault + ", in which no answer of the store reaches anybody"
-                                + " (unless the Store of this test lets it through: then that is wrong)");
+                        e.op() + " of " + asked + (e.outcome() == Outcome.DONE ? " succeeded" : " was refused")
+                                + " during " + fault + ", which blocks all responses from the store"
+                                + " (if the test's Store lets responses through, fix the Store)");
             }
         }
     }
@@ -540,8 +540,8 @@ final class Ordeal {
             if (System.nanoTime() > until) {
                 broken(
                         Rule.R6_4,
-                        "client " + of.client.number + ", which was there before, had no answer to a release within "
-                                + delays.longest() + " after the fault");
+                        "client " + of.client.number + ", which connected before the fault, got no response to a release within "
+                                + delays.longest() + " after the fault ended");
                 silent.add(of.client);
                 return;
             }
@@ -567,9 +567,9 @@ final class Ordeal {
                 broken(
                         late ? Rule.R7_10 : Rule.R6_4,
                         name,
-                        "client " + client.number + " did not get " + name + " within "
-                                + Duration.ofNanos(System.nanoTime() - over).toMillis() + " ms after the fault: "
-                                + (made.unanswered ? "no answer" : "refused, though nobody holds it any more"));
+                        "client " + client.number + " did not get lock " + name + " within "
+                                + Duration.ofNanos(System.nanoTime() - over).toMillis() + " ms after the fault ended: "
+                                + (made.unanswered ? "no response" : "refused, although the lock no longer has a holder"));
                 return made;
             }
             TimeUnit.MILLISECONDS.sleep(pause);
@@ -660,7 +660,7 @@ final class Ordeal {
                     return locks.lock(prefix + "h")
                             .tryAcquire(delays.longest())
                             .orElseThrow(() -> new IllegalStateException(
-                                    "nobody holds the lock, and it was not granted: see rule 1.2"));
+                                    "a free lock was not granted: see rule 1.2"));
                 } catch (LockStoreException e) {
                     if (System.nanoTime() - until > 0) {
                         throw e;
@@ -679,8 +679,8 @@ final class Ordeal {
                     broken(
                             Rule.R6_8,
                             "h",
-                            "the holder counted on its lease " + (now - deadline) / 1_000_000
-                                    + " ms after the deadline that the store's answers gave it");
+                            "the holder relied on its lease " + (now - deadline) / 1_000_000
+                                    + " ms after the deadline that follows from the store's responses");
                     return;
                 }
                 if (!held) {
@@ -700,9 +700,9 @@ final class Ordeal {
                 broken(
                         Rule.R6_8,
                         "h",
-                        "the holder still counts on its lease of " + delays.shortLease(guarantees, 4) + " after "
+                        "the holder still relied on its lease of " + delays.shortLease(guarantees, 4) + " after "
                                 + delays.longest() + " of " + fault
-                                + ", in which no answer of the store reaches anybody");
+                                + ", which blocks all responses from the store");
             }
         }
 
@@ -711,7 +711,7 @@ final class Ordeal {
             done = true;
             looks.join();
             if (!held && !told.await(delays.longest().toNanos(), TimeUnit.NANOSECONDS)) {
-                broken(Rule.R6_8, "the holder's lease was over, and onLoss was not called within " + delays.longest());
+                broken(Rule.R6_8, "the holder's lease had ended, but onLoss was not called within " + delays.longest());
             }
             try {
                 lease.release();
@@ -750,8 +750,8 @@ final class Ordeal {
                     if (thread.isAlive() && call.over(now).compareTo(delays.longest()) > 0) {
                         broken(
                                 Rule.R6_5,
-                                call.what() + " with a patience of " + call.patience() + " had not come back after "
-                                        + Duration.ofNanos(now - call.since()).toMillis() + " ms, while " + when);
+                                call.what() + " with a patience of " + call.patience() + " had not returned after "
+                                        + Duration.ofNanos(now - call.since()).toMillis() + " ms, " + when);
                         thread.interrupt();
                         thread.join(delays.shortLease().toMillis());
                         return;
@@ -763,7 +763,7 @@ final class Ordeal {
 
     private static void await(CountDownLatch latch) throws InterruptedException {
         if (!latch.await(30, TimeUnit.SECONDS)) {
-            throw new IllegalStateException("a store that is well did not answer within 30 s");
+            throw new IllegalStateException("a healthy store did not respond within 30 s");
         }
     }
 
@@ -794,7 +794,7 @@ final class Ordeal {
         try {
             return connectWhenWell(7);
         } catch (RuntimeException e) {
-            broken(Rule.R6_4, "no new client can be made within " + delays.longest() + " after the fault: " + e);
+            broken(Rule.R6_4, "no new client could connect within " + delays.longest() + " after the fault ended: " + e);
             return null;
         }
     }

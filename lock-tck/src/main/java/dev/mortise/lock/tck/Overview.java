@@ -65,7 +65,7 @@ record Overview(
 
     private static Optional<String> whyUntested(RunRecord outcome, StoreEvent event) {
         if (event == StoreEvent.RELEASE_AND_EXPIRY) {
-            return outcome.findings().playedScenarios() > 0 ? Optional.empty() : Optional.of("no scenario was played");
+            return outcome.findings().playedScenarios() > 0 ? Optional.empty() : Optional.of("no scenario was run");
         }
         if (event == StoreEvent.CLIENT_CRASH) {
             return outcome.findings().killedClients() > 0
@@ -81,7 +81,7 @@ record Overview(
                 .orElse(
                         outcome.settings().alone()
                                 ? "this run injected no such fault"
-                                : "no fault is caused in a store that others use"));
+                                : "faults are not injected into a shared store"));
     }
 
     /** One labelled statement. */

@@ -37,7 +37,7 @@ final class ProcessClient {
                 in.write((number + " " + what + "\n").getBytes(StandardCharsets.UTF_8));
                 in.flush();
             } catch (IOException e) {
-                throw new IOException("a client process ended by itself: " + Files.readString(errors), e);
+                throw new IOException("a client process exited unexpectedly: " + Files.readString(errors), e);
             }
         }
         return answer;

@@ -128,7 +128,7 @@ final class ProcessPlayer {
         } catch (TimeoutException e) {
             return null;
         } catch (ExecutionException e) {
-            throw new IllegalStateException("it is only completed", e);
+            throw new IllegalStateException("unexpected failure while waiting for a client process", e);
         }
     }
 
@@ -197,7 +197,7 @@ final class ProcessPlayer {
                         }
                     }
                 } catch (IllegalStateException e) {
-                    history.failed("a client process could not be told to go on: " + e);
+                    history.failed("a paused client process could not be resumed: " + e);
                 }
             });
         }
@@ -258,7 +258,7 @@ final class ProcessPlayer {
                     try (AutoCloseable begun = can.begin(fault)) {
                         TimeUnit.NANOSECONDS.sleep(nanos);
                     } catch (Exception e) {
-                        throw new CompletionException("Faults.begin(" + fault + ") or its end threw", e);
+                        throw new CompletionException("Faults.begin(" + fault + ") or closing its result threw", e);
                     }
                     history.add(Event.of(-1, -1, Step.word(fault), Op.FAULT, Outcome.DONE, from, System.nanoTime()));
                 },
@@ -275,7 +275,7 @@ final class ProcessPlayer {
                 slow(0);
             }
         } catch (ExecutionException e) {
-            throw new IllegalStateException("a fault of the store went wrong", e);
+            throw new IllegalStateException("injecting or ending a store fault failed", e);
         } finally {
             for (ProcessClient member : stops.keySet()) {
                 while (member.isStopped()) {
@@ -303,8 +303,8 @@ final class ProcessPlayer {
             if (answer(ends.get(i), Math.max(1, until - System.nanoTime())) == null) {
                 history.broken(new Finding(
                         faulty ? Rule.R6_5 : Rule.R4_2,
-                        "a call of client " + i + " had not ended " + ClientLog.ms(limit)
-                                + " after all was well again, with patience and call timeout"));
+                        "a call of client " + i + " had not returned " + ClientLog.ms(limit)
+                                + " after all faults and pauses had ended, which exceeds its patience plus the call timeout"));
                 kill(i);
             }
         }
@@ -326,9 +326,9 @@ final class ProcessPlayer {
             if (answer == null || !answer.equals("granted")) {
                 history.broken(new Finding(
                         rule,
-                        "lock " + (char) ('a' + each.getKey()) + " was asked for during " + ClientLog.ms(wait)
-                                + " when all was well and nobody held it, and was not had"
-                                + (answer == null ? "" : "; the last answer: " + answer)));
+                        "lock " + (char) ('a' + each.getKey()) + " was not granted within " + ClientLog.ms(wait)
+                                + ", although the store was healthy and the lock had no holder"
+                                + (answer == null ? "" : "; last result: " + answer)));
             }
         }
         // Release the final leases.

@@ -243,15 +243,15 @@ final class Processes implements AutoCloseable {
         }
         if (line == null) {
             throw new IOException(
-                    "a client process ended at once, " + ended(process) + ": " + said + Files.readString(errors));
+                    "a client process exited at startup " + ended(process) + ": " + said + Files.readString(errors));
         }
         if (line.startsWith("unavailable ")) {
             process.destroyForcibly();
             String[] words = line.split(" ", 3);
             throw new LockStoreException(
                     text(words[1]),
-                    "a client in a process of its own could not begin: " + text(words[2]),
-                    "let four such clients in beside those that are in the kit's own process",
+                    "a client process could not connect: " + text(words[2]),
+                    "allow connections from four client processes in addition to the kit's own clients",
                     false,
                     null);
         }
@@ -269,7 +269,7 @@ final class Processes implements AutoCloseable {
             return "with status " + process.waitFor();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return "with a status that nobody waited for";
+            return "with an unknown status";
         }
     }
 

@@ -3,30 +3,30 @@ package dev.mortise.lock.tck;
 import java.util.OptionalLong;
 
 /**
- * What the locks of a history protect, as a user would have it: a number for each lock, behind a check of the token that
- * comes with every access. One that is smaller than the largest seen for that lock is refused, and a read raises the
- * largest as a write does. Check and access are one atomic step, over all processes that have it open. For any thread.
+ * The resource that the locks protect in tests with client processes: one number per lock, guarded by a fencing token.
+ * It rejects any access whose token is smaller than the largest seen for that lock. Reads raise the largest token, as
+ * writes do. The check and the access must be one atomic step across all processes. Must be thread-safe.
  *
- * <p>Every client process of the kit opens its own, by {@link Store#resource()}.
+ * <p>Each client process of the kit opens its own instance from {@link Store#resource()}.
  */
 public interface ProtectedResource extends AutoCloseable {
 
     /**
-     * The number of this lock; 0 if none was written.
+     * Reads this lock's number, which is 0 before the first write.
      *
-     * @param token of the lease under which it is read
-     * @return empty if it was refused
-     * @throws Exception if the resource did not answer; then nobody knows whether it saw the token
+     * @param token the token of the reader's lease
+     * @return the number, or empty if the token was rejected
+     * @throws Exception if the resource did not respond; it may or may not have recorded the token
      */
     OptionalLong read(String name, long token) throws Exception;
 
     /**
-     * Puts another number in its place.
+     * Replaces this lock's number.
      *
-     * @param token of the lease under which it is written
-     * @param value positive, and written once only for this lock
-     * @return whether it was accepted
-     * @throws Exception if the resource did not answer; then nobody knows whether it was written
+     * @param token the token of the writer's lease
+     * @param value a positive number, written only once for this lock
+     * @return whether the write was accepted
+     * @throws Exception if the resource did not respond; the value may or may not have been written
      */
     boolean write(String name, long token, long value) throws Exception;
 
@@ -34,10 +34,10 @@ public interface ProtectedResource extends AutoCloseable {
     default void close() throws Exception {}
 
     /**
-     * How a process opens it.
+     * Tells a client process how to open the resource.
      *
-     * @param type a public class with a public constructor that takes a string, on the class path of the tests
-     * @param argument what that takes: a URL, a file. Others on this machine can read it
+     * @param type a public class on the test class path, with a public constructor that takes a string
+     * @param argument the constructor's argument, such as a URL or a file. Other users of this machine can read it
      */
     record Reference(Class<? extends ProtectedResource> type, String argument) {}
 }

@@ -557,7 +557,7 @@ final class RawPlayer {
             begun.run();
             Exception thrown = begun.thrown();
             if (thrown != null) {
-                throw new IllegalStateException("the end of Faults.holdUp threw", thrown);
+                throw new IllegalStateException("closing the result of Faults.holdUp threw", thrown);
             }
         }
     }

@@ -18,10 +18,10 @@ final class RoutineRules {
     static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees)
             throws InterruptedException {
         if (!settings.alone() && rule != Rule.R8_3) {
-            return RuleResult.skipped(rule, "no fault is caused in a store that others use");
+            return RuleResult.skipped(rule, "faults are not injected into a shared store");
         }
         if (settings.replay() != null) {
-            return RuleResult.skipped(rule, "the script that was played does not show it");
+            return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
         }
         if (rule == Rule.R8_6 && !settings.withLoad()) {
             return RuleResult.skipped(rule, "mortise.tck.skip-load is set");

@@ -517,21 +517,21 @@ enum Rule {
     /** When a rule applies. */
     enum Scope {
         ALWAYS("always"),
-        FAULTS("always; shown where the Store has Faults"),
-        HOLD_UP("always; shown where the Store has Faults with holdUp"),
+        FAULTS("always; tested if the Store has Faults"),
+        HOLD_UP("always; tested if the Store has Faults with holdUp"),
         OUTLIVES_CLIENT("outlivesClient"),
-        ADOPTIONS("outlivesClient; shown where the Store has Faults"),
-        EXCLUSION_SURVIVES("exclusionSurvives; shown for the events that the Store's Faults can cause"),
-        TOKENS_SURVIVE("tokensSurvive; shown for the events that the Store's Faults can cause"),
-        EVENTS("always; shown for the events that the Store's Faults can cause"),
+        ADOPTIONS("outlivesClient; tested if the Store has Faults"),
+        EXCLUSION_SURVIVES("exclusionSurvives; tested for the events that the Store's Faults can cause"),
+        TOKENS_SURVIVE("tokensSurvive; tested for the events that the Store's Faults can cause"),
+        EVENTS("always; tested for the events that the Store's Faults can cause"),
         ROUTINE("expected; a failure is reported, and fails the build only if the backend opts in"),
         MARKS("marks"),
-        MARK_REPLIES("marks; shown where the Store has Faults"),
-        MARK_EVENTS("marks; shown for the events that the Store's Faults can cause"),
+        MARK_REPLIES("marks; tested if the Store has Faults"),
+        MARK_EVENTS("marks; tested for the events that the Store's Faults can cause"),
         LISTS("lists"),
         DETACHING("outlivesClient"),
-        REVOKING("outlivesClient, where holder() reports the lease"),
-        CLIENT("the client's, for every store");
+        REVOKING("outlivesClient, if holder() reports the lease"),
+        CLIENT("the client, on every store");
 
         final String text;
 

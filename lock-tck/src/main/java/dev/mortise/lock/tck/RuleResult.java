@@ -86,7 +86,7 @@ record RuleResult(
                 .append(best.lease().toMillis())
                 .append(" ms");
         more.append(System.lineSeparator())
-                .append("  what happened, in milliseconds from call to answer, one column for each client:")
+                .append("  timeline (call and response times in milliseconds, one column per client):")
                 .append(System.lineSeparator())
                 .append(best.history().timeline());
         return new RuleResult(

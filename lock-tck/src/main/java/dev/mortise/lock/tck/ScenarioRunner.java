@@ -102,7 +102,7 @@ final class ScenarioRunner implements AutoCloseable {
         for (int times = 4; times <= 16 && !missing().isEmpty(); times *= 4) {
             Duration lease = settings.delays().shortLease(clients.guarantees(), times);
             List<Rule> missing = missing();
-            progress.print("too slow for leases so short were the scenarios of "
+            progress.print("the leases were too short for this store or machine to exercise rules "
                     + missing.stream().map(Rule::number).toList());
             boolean byHolds = missing.stream().allMatch(rule -> rule.scope == Rule.Scope.HOLD_UP);
             List<Scenario> again = corpus.stream()
@@ -114,7 +114,7 @@ final class ScenarioRunner implements AutoCloseable {
         }
         clients.close();
         if (settings.withProcesses()) {
-            progress.phase("clients in processes of their own", this::playProcesses);
+            progress.phase("client processes", this::playProcesses);
         }
         playOn();
         clients.close();
@@ -135,7 +135,7 @@ final class ScenarioRunner implements AutoCloseable {
             next += raw.size();
             progress.print(String.format(
                     Locale.ROOT,
-                    "%d minutes to go: %d scenarios, %d of client processes, seeds up to %d, rules broken: %s",
+                    "%d minutes left: %d scenarios, %d client-process schedules, seeds up to %d, rules broken: %s",
                     TimeUnit.NANOSECONDS.toMinutes(Math.max(0, until - System.nanoTime())),
                     findings.playedScenarios(),
                     findings.playedSchedules(),
@@ -295,7 +295,7 @@ final class ScenarioRunner implements AutoCloseable {
             findings.describeProcesses(findings.playedSchedules() + " schedules of three clients, leases of "
                     + players.lease().toMillis() + " ms");
         } catch (Processes.NoCommonClock e) {
-            findings.describeProcesses("not judged: the processes of this machine have no clock in common");
+            findings.describeProcesses("not checked: processes on this machine do not share a monotonic clock");
         }
     }
 

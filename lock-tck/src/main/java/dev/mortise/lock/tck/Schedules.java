@@ -134,7 +134,7 @@ final class Schedules implements AutoCloseable {
             if (e instanceof LockStoreException refused) {
                 throw refused;
             }
-            throw new IllegalStateException("client processes could not be played with", e);
+            throw new IllegalStateException("running the client processes failed", e);
         }
         for (Scenario each : alone) {
             if (System.nanoTime() < until) {

@@ -62,7 +62,7 @@ record Settings(
 
     Settings tolerating(Set<String> numbers) {
         if (!RoutineRules.NUMBERS.containsAll(numbers)) {
-            throw new IllegalArgumentException("only rules of chapter 8 can be tolerated, not all of " + numbers);
+            throw new IllegalArgumentException("toleratedFailures() may contain only rules of chapter 8, but is " + numbers);
         }
         return new Settings(
                 clock,

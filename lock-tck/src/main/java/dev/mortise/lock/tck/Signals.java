@@ -21,12 +21,12 @@ final class Signals {
                     .start()
                     .waitFor();
             if (code != 0 && ProcessHandle.of(pid).isPresent()) {
-                throw new IllegalStateException("kill -s " + name + " " + pid + " ended with status " + code);
+                throw new IllegalStateException("kill -s " + name + " " + pid + " exited with status " + code);
             }
             long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);
             while (code == 0 && name.equals("STOP") && runs(pid)) {
                 if (System.nanoTime() - end > 0) {
-                    throw new IllegalStateException("process " + pid + " goes on after kill -s STOP");
+                    throw new IllegalStateException("process " + pid + " is still running after kill -s STOP");
                 }
                 TimeUnit.MICROSECONDS.sleep(100);
             }
@@ -34,7 +34,7 @@ final class Signals {
             throw new IllegalStateException("kill -s " + name + " " + pid, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new IllegalStateException("interrupted in kill -s " + name + " " + pid, e);
+            throw new IllegalStateException("interrupted during kill -s " + name + " " + pid, e);
         }
     }
 

@@ -4,13 +4,13 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * One step of a scenario, as plain data. A step that makes no sense where it stands (a release by one who holds nothing)
- * does nothing, so that every part of a scenario is a scenario. As text: {@code kind client name amount}, with only
- * what the kind needs.
+ * One step of a scenario, as plain data. A step that does not apply at its position, such as a release by a client that
+ * holds nothing, does nothing, so any subset of a scenario is also a scenario. The text form is {@code kind client name
+ * amount}, with only the fields that the kind needs.
  *
  * @param client 0 to 2
- * @param name 0 to 2, written a to c; names of locks of their own. Or the fault
- * @param amount thousandths of the lease, or as the kind says
+ * @param name the lock, 0 to 2, written as a to c; or the fault
+ * @param amount thousandths of the lease, unless the kind defines it otherwise
  */
 record Step(Kind kind, int client, int name, int amount) {
     enum Kind {
@@ -18,54 +18,59 @@ record Step(Kind kind, int client, int name, int amount) {
         ACQUIRE("cna"),
         /** The same attempt, sent again. */
         AGAIN("cn"),
-        /** Of the client's latest grant of the name, or one so many grants before: also one that is over. */
+        /**
+         * Renews the client's latest grant of the name, or the one {@code amount} grants earlier, even if it has ended.
+         */
         RENEW("cna"),
-        /** Of the latest grants of all names, in one call. */
+        /** Renews the client's latest grants of all names in one call. */
         RENEW_ALL("c"),
-        /** Of the client's latest attempt, or one so many before. */
+        /** Releases the client's latest attempt, or the one {@code amount} attempts earlier. */
         RELEASE("cna"),
-        /** By an owner that never acquired. */
+        /** A release by an owner that never acquired the lock. */
         FOREIGN_RELEASE("cn"),
-        /** By an owner that never acquired, with the token of the latest grant. */
+        /** A renewal by an owner that never acquired the lock, with the token of the latest grant. */
         FOREIGN_RENEW("cn"),
-        /** The client takes over the latest grant of the name, by a new heir. */
+        /** The client adopts the latest grant of the name, with a new heir. */
         ADOPT("cn"),
-        /** The latest heir asks again. */
+        /** The latest heir repeats its adopt. */
         ADOPT_AGAIN("cn"),
-        /** A second heir comes with what the latest one took over. */
+        /** A second heir tries to adopt the grant that the latest heir adopted. */
         ADOPT_SECOND("cn"),
         /** All clients acquire at the same time. */
         RACE("n"),
         /** An administrator ends the claim. */
         EVICT("n"),
         WAIT("a"),
-        /** To so much before the end of the lease that ends first, or after the latest end that is declared for it. */
+        /**
+         * Waits for the lease that ends first: until {@code -amount} before its end if the amount is negative,
+         * otherwise until {@code amount} after its latest declared expiry.
+         */
         EDGE("a"),
-        /** From now on answers come so much later; zero ends it. */
+        /** Delays responses by {@code amount} from now on; zero ends the delay. */
         SLOW("a"),
-        /** The answer to the next call is lost. */
+        /** Drops the response to the next call. */
         LOSE(""),
         /**
-         * From now on requests for the name wait in the store, until the edge of its lease that ends first, as in {@link
-         * #EDGE}, or for so long where it has none. Another hold ends.
+         * Blocks requests for the name in the store, until the time that {@link #EDGE} gives for the name's first lease
+         * to end, or for {@code amount} if it has no lease. Ends any earlier block.
          */
         HOLD_UP("na"),
         /** The holder reads the resource, which checks its token. */
         READ("cn"),
-        /** The holder writes what it has made of its latest read. */
+        /** The holder writes a value based on its latest read. */
         WRITE("cn"),
 
         // Only where there are clients with an engine.
-        /** The client's process is killed, and another takes its place. */
+        /** Kills the client's process and starts a replacement. */
         KILL("c"),
         /**
-         * The fault, {@code name} being its number in {@link Fault}, begins, and ends so long after it has begun. One that
-         * comes before the end of another waits for that, and the steps go on meanwhile.
+         * Injects the fault whose index in {@link Fault} is {@code name}, and ends it after {@code amount}. A fault
+         * waits for the previous one to end; the following steps continue meanwhile.
          */
         FAULT("fa"),
-        /** What becomes of the client's next call: {@code amount} is the place in the list of fates. */
+        /** Sets what happens to the client's next call; {@code amount} is an index into the list of fates. */
         FATE("ca"),
-        /** The client's process stands still for so long. */
+        /** Pauses the client's process for {@code amount}. */
         STOP("ca"),
         /** The client's waiters give up. */
         CANCEL("c");

@@ -6,79 +6,79 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * A store under test, empty and running, for one run of the kit, which closes it. For any thread.
+ * A store under test, empty and running. The kit uses it for one run and then closes it. Must be thread-safe.
  *
- * <p>The kit uses names that begin with {@code tck-}, and no others but those that rule 1.4 tries.
+ * <p>All lock names start with {@code tck-}, except for some that rule 1.4 tries.
  */
 public interface Store extends AutoCloseable {
 
     /**
-     * A new client of the store, as independent of the others as one in another process. The kit closes it.
+     * Returns a new client of the store, as independent of the others as a client in another process. The kit closes
+     * it.
      *
-     * <p>Its {@link dev.mortise.lock.spi.BackendContext} has {@code System::nanoTime} as its ticker, because the kit
-     * compares {@link dev.mortise.lock.spi.Grant#since()} with its own readings.
+     * <p>Its {@link dev.mortise.lock.spi.BackendContext} must have {@code System::nanoTime} as its ticker, because the
+     * kit compares {@link dev.mortise.lock.spi.Grant#since()} with its own clock readings.
      */
     LockBackend connect();
 
     /**
-     * A new client whose calls end within this beyond their patience, for rules about faults, in which they hang: the sooner
-     * they end, the sooner is the kit done. One with another call timeout does too.
+     * Returns a new client with this call timeout: the time that a call may take beyond its patience. The kit uses it
+     * in fault tests, where calls hang, so a short timeout shortens the run. A client with another call timeout also
+     * works.
      */
     default LockBackend connect(Duration callTimeout) {
         return connect();
     }
 
     /**
-     * Ends the live claim of this name, if there is one, behind its holder's back and not through the backend, as an
-     * administrator would: delete the key or the row's owner, revoke the lease. No other name's claim is touched, and the
-     * tokens are kept.
+     * Ends this name's live claim, if any, as an administrator would: without the backend and without telling the
+     * holder. For example, delete the key, clear the row's owner or revoke the lease. Must keep the tokens and leave
+     * other names' claims untouched.
      */
     void evict(String name);
 
-    /** Whether {@link #evict} can be done here; where it cannot, the kit never calls it, and says what it left out. */
+    /** Whether this setup supports {@link #evict}. If not, the kit never calls it and reports what it skipped. */
     default boolean canEvict() {
         return true;
     }
 
-    /** What was tested, for the report: the product, its version, settings that matter. Never a secret. */
+    /** Entries for the report: the product, its version and the relevant settings. Must not contain secrets. */
     default Map<String, String> about() {
         return Map.of();
     }
 
-    /** Faults that can be caused here; a rule that needs one is skipped where there are none. */
+    /** The faults that this setup can inject. If empty, the rules that need faults are skipped. */
     default Optional<Faults> faults() {
         return Optional.empty();
     }
 
     /**
-     * The same store behind one more network, so that the three faults of one name or answer ({@link Faults#delayReplies}, {@link
-     * Faults#loseReply}, {@link Faults#holdUp}) befall the clients of this view and no others. Where there is one, the kit plays
-     * scenarios with such faults side by side, and else one after the other, which takes long where leases are. Nothing but
-     * these, {@link #connect()} and {@link #evict} is asked of a view; the kit closes it, which does not end the store.
+     * Returns a view of the same store over a separate network, so that {@link Faults#delayReplies},
+     * {@link Faults#loseReply} and {@link Faults#holdUp} affect only the clients of that view. With views, the kit runs
+     * scenarios that use these faults in parallel. Without them it runs those scenarios serially, which is slow if
+     * leases are long. The kit uses only these three faults, {@link #connect()} and {@link #evict} on a view. It closes
+     * the view, which must not stop the store.
      */
     default Optional<Store> apart() {
         return Optional.empty();
     }
 
     /**
-     * The URI with which {@link dev.mortise.lock.LockClient#connect(String)} reaches the store from any process of this
-     * machine. Where there is one, the kit also starts clients in processes of their own, and stops and kills some.
+     * The URI with which {@link dev.mortise.lock.LockClient#connect(String)} reaches the store from any process on this
+     * machine. If present, the kit also starts client processes, and pauses and kills some of them.
      */
     default Optional<String> uri() {
         return Optional.empty();
     }
 
-    /**
-     * The options that go with {@link #uri()}. They are arguments of the processes that the kit starts, which others on
-     * this machine can read: no place for a password that is worth keeping.
-     */
+    /** The options for {@link #uri()}. The kit passes them to its client processes on standard input. */
     default Map<String, String> options() {
         return Map.of();
     }
 
     /**
-     * What the locks protect in the histories of client processes, where {@link #uri()} is given. Empty: a file of the
-     * kit's own.
+     * The resource that client processes protect with their locks, if {@link #uri()} is present. If empty, the kit uses
+     * a file.
      */
     default Optional<ProtectedResource.Reference> resource() {
         return Optional.empty();

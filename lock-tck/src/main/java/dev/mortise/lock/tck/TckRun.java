@@ -20,11 +20,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The kit on a store that runs already and that others may use meanwhile, without a test framework. Only what clients do is
- * done to it, under names that begin with {@link #prefix}; no fault is caused and nothing is evicted, and a rule that needs
- * that is not tested. At the end, whatever it is, all that was acquired is released.
+ * Runs the kit without a test framework, on a running store that may have other users. It performs only ordinary client
+ * operations, on names that start with {@link #prefix}. It injects no faults and evicts no claims, and skips the rules
+ * that need either. However the run ends, it releases all locks that it acquired.
  *
- * <p>Set up and run by one thread; interrupt it to end the run early.
+ * <p>Configure and run it from one thread; interrupt that thread to end the run early.
  */
 public final class TckRun {
     private static final Pattern PREFIX = Pattern.compile("[A-Za-z0-9._~-]{1,24}");
@@ -39,7 +39,7 @@ public final class TckRun {
     private Duration length = Duration.ZERO;
     private @Nullable Path folder;
     private ProtectedResource.@Nullable Reference resource;
-    private String protects = "a file for each";
+    private String protects = "one file per lock";
     private Consumer<String> progress = line -> {};
 
     private TckRun(String uri, Map<String, String> options) {
@@ -48,30 +48,33 @@ public final class TckRun {
     }
 
     /**
-     * A run on the store of this URI, which is not asked yet.
+     * Creates a run for the store at this URI, without connecting yet.
      *
-     * @param options of its backend, and {@code call-timeout}
+     * @param options the backend's options, and {@code call-timeout}
      */
     public static TckRun of(String uri, Map<String, String> options) {
         return new TckRun(uri, options);
     }
 
-    /** What all names begin with: 1 to 24 of {@code A-Z a-z 0-9 . _ ~ -}, and nobody else's. Default: a random one. */
+    /**
+     * Sets the prefix of all lock names: 1 to 24 characters from {@code A-Z a-z 0-9 . _ ~ -}. No other user of the
+     * store may use it. Default: a random prefix.
+     */
     public TckRun prefix(String prefix) {
         if (!PREFIX.matcher(prefix).matches()) {
-            throw new IllegalArgumentException("prefix must be 1 to 24 of A-Z a-z 0-9 . _ ~ -");
+            throw new IllegalArgumentException("prefix must be 1 to 24 characters from A-Z a-z 0-9 . _ ~ -");
         }
         this.prefix = prefix;
         return this;
     }
 
-    /** The first seed of what is generated; the same seed generates the same. Default 1. */
+    /** Sets the first seed for generated scenarios. The same seed generates the same scenarios. Default: 1. */
     public TckRun seed(long seed) {
         this.seed = seed;
         return this;
     }
 
-    /** How many scenarios are generated, beside the fixed ones. Default 120. */
+    /** Sets the number of generated scenarios, in addition to the fixed ones. Default: 120. */
     public TckRun scenarios(int scenarios) {
         if (scenarios < 0) {
             throw new IllegalArgumentException("scenarios must not be negative: " + scenarios);
@@ -81,10 +84,10 @@ public final class TckRun {
     }
 
     /**
-     * A script, or the title of a fixed one, as a report names it: it alone is played, three times by calls of the backend
-     * and three times by processes. Default: none.
+     * Runs only this script, or the fixed scenario with this title, as given in a report: three times with direct
+     * backend calls and three times with client processes. Default: none.
      *
-     * @throws IllegalArgumentException if it is none
+     * @throws IllegalArgumentException if the argument is neither a script nor a title
      */
     public TckRun replay(String script) {
         try {
@@ -101,17 +104,17 @@ public final class TckRun {
         return this;
     }
 
-    /** Whether clients in processes of their own are started on this machine, and some killed. Default: yes. */
+    /** Sets whether the kit starts client processes on this machine, and kills some of them. Default: true. */
     public TckRun processes(boolean processes) {
         this.processes = processes;
         return this;
     }
 
     /**
-     * What the locks of the client processes protect. Default: a file for each, on this machine.
+     * Sets the resource that client processes protect with their locks. Default: one local file per lock.
      *
-     * @param resource see {@link Store#resource()}; opened by processes until the run ends
-     * @param shown what it is, for the report
+     * @param resource see {@link Store#resource()}; client processes open it until the run ends
+     * @param shown its description in the report
      */
     public TckRun resource(ProtectedResource.Reference resource, String shown) {
         this.resource = Objects.requireNonNull(resource, "resource");
@@ -119,7 +122,7 @@ public final class TckRun {
         return this;
     }
 
-    /** How long new scenarios are generated after the others. Default: not at all. */
+    /** Sets how long to keep running newly generated scenarios after the planned ones. Default: zero. */
     public TckRun length(Duration length) {
         if (length.isNegative()) {
             throw new IllegalArgumentException("length must not be negative: " + length);
@@ -128,24 +131,27 @@ public final class TckRun {
         return this;
     }
 
-    /** Where {@code report.html} and {@code report.json} are written; the folder is made. Default: nowhere. */
+    /**
+     * Sets the directory for {@code report.html} and {@code report.json}, which is created if needed. Default: no
+     * report.
+     */
     public TckRun report(Path folder) {
         this.folder = folder;
         return this;
     }
 
-    /** Told a line for each phase that begins and each rule that was judged, by the thread that runs. */
+    /** Sets a listener that receives one line per started phase and per checked rule, on the thread of the run. */
     public TckRun progress(Consumer<String> progress) {
         this.progress = progress;
         return this;
     }
 
     /**
-     * Runs it, which takes from half a minute to a few minutes.
+     * Runs the kit, which takes from half a minute to a few minutes.
      *
-     * @throws IllegalArgumentException if there is no such store or option
-     * @throws LockStoreException if the store cannot be used, or did not acknowledge the releases at the end
-     * @throws InterruptedException if the thread was interrupted; everything was released all the same
+     * @throws IllegalArgumentException if the store or an option is unknown
+     * @throws LockStoreException if the store cannot be used, or did not acknowledge the final releases
+     * @throws InterruptedException if the thread was interrupted; all locks have still been released
      * @throws IOException if the report cannot be written
      */
     public Result run() throws InterruptedException, IOException {
@@ -181,7 +187,7 @@ public final class TckRun {
         } catch (InterruptedException | RuntimeException e) {
             throw e;
         } catch (Exception e) {
-            throw new IllegalStateException("the run was ended by " + e, e);
+            throw new IllegalStateException("the run was aborted by " + e, e);
         }
         Duration took = Duration.ofNanos(System.nanoTime() - began);
         Report report =
@@ -229,17 +235,17 @@ public final class TckRun {
             return Collections.unmodifiableList(held);
         }
 
-        /** What was seen, by the number of the rule that it breaks; several lines each. */
+        /** The multi-line failure message of each broken rule, keyed by rule number. */
         public Map<String, String> broken() {
             return Collections.unmodifiableMap(broken);
         }
 
-        /** What was seen, for each failed rule of routine operation. These do not count as {@link #broken()}. */
+        /** The observation for each known failure, keyed by rule number. These rules are not in {@link #broken()}. */
         public Map<String, String> knownFailures() {
             return Collections.unmodifiableMap(knownFailures);
         }
 
-        /** The reason, by the number of the rule. */
+        /** The reason why each untested rule was skipped, keyed by rule number. */
         public Map<String, String> notTested() {
             return Collections.unmodifiableMap(notTested);
         }

@@ -27,21 +27,22 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A network between a client and a server that fails as it is told: a TCP proxy in this JVM, on a free port of the
- * loopback. For authors of backends, who connect their client to {@link #port()}. For any thread.
+ * A TCP proxy that injects network faults between a client and a server. It runs in this JVM, on a free loopback port;
+ * connect the client to {@link #port()}. Thread-safe.
  *
- * <p>What it is told applies to bytes that arrive from then on, and to those that it holds. The end of a connection comes
- * behind its bytes, and is held and lost as they are: a server does not notice that a client is gone beyond a black hole.
+ * <p>A setting applies to the bytes that arrive afterwards and to those that the proxy is holding. The close of a
+ * connection follows its bytes, and is held or dropped like them: while traffic is dropped, a server does not notice
+ * that a client has gone.
  */
 public final class TcpProxy implements AutoCloseable {
 
-    /** What becomes of the bytes that go one way. */
+    /** What the proxy does with the traffic in one direction. */
     public enum Mode {
-        /** They go on. */
+        /** Forwards the bytes. */
         PASS,
-        /** They are kept, and go on when it passes again, even if their sender is gone by then. */
+        /** Holds the bytes, and forwards them when the mode is {@link #PASS} again, even if the sender has gone. */
         HOLD,
-        /** They vanish. The connection stays open: a black hole. */
+        /** Discards the bytes and keeps the connection open: a black hole. */
         DROP
     }
 
@@ -71,19 +72,19 @@ public final class TcpProxy implements AutoCloseable {
     private volatile boolean refuse;
     private volatile long jitter;
 
-    /** To the server at this port of the loopback, which need not run yet. */
+    /** Starts a proxy for the server at this loopback port. The server need not be running yet. */
     public TcpProxy(int serverPort) throws IOException {
         server = new InetSocketAddress(InetAddress.getLoopbackAddress(), serverPort);
         door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         daemon(this::accept);
     }
 
-    /** Where the client connects to, on the loopback. */
+    /** The loopback port that clients connect to. */
     public int port() {
         return door.getLocalPort();
     }
 
-    /** What becomes of what clients send from now on. */
+    /** Sets the mode for traffic from clients to the server. */
     public void requests(Mode mode) {
         synchronized (changed) {
             requests = mode;
@@ -91,7 +92,7 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
-    /** What becomes of what the server sends from now on. */
+    /** Sets the mode for traffic from the server to clients. */
     public void replies(Mode mode) {
         synchronized (changed) {
             replies = mode;
@@ -99,17 +100,17 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
-    /** Each piece that the server sends from now on arrives so much later. */
+    /** Delays each chunk of data from the server by this duration, from now on. */
     public void delayReplies(Duration by) {
         delay = by;
     }
 
     /**
-     * The first request from now on that fits reaches the server, and when the server answers, the connection is reset
-     * in place of the answer.
+     * Forwards the next matching request, and resets its connection instead of delivering the server's response.
      *
-     * @param request tells by the bytes sent at a time (one or more requests, or a part of one), as ISO 8859-1
-     * @return whether an answer was lost by this
+     * @param request tests each chunk of data from a client (one or more requests, or part of one), decoded as ISO
+     *     8859-1
+     * @return reports whether a response was dropped
      */
     public BooleanSupplier loseReplyTo(Predicate<String> request) {
         Losing losing = new Losing(request);
@@ -118,9 +119,9 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     /**
-     * The same of the first request that fits over any of these, and of no other.
+     * Like {@link #loseReplyTo(Predicate)}, for only the first matching request on any of these proxies.
      *
-     * @return whether an answer was lost by this
+     * @return reports whether a response was dropped
      */
     public static BooleanSupplier loseReplyTo(Predicate<String> request, Collection<TcpProxy> network) {
         AtomicBoolean found = new AtomicBoolean();
@@ -130,12 +131,12 @@ public final class TcpProxy implements AutoCloseable {
         return () -> all.stream().anyMatch(BooleanSupplier::getAsBoolean);
     }
 
-    /** New connections are reset; those that there are stay. */
+    /** Sets whether new connections are reset. Existing connections are not affected. */
     public void refuse(boolean connections) {
         refuse = connections;
     }
 
-    /** Resets all connections that there are. */
+    /** Resets all existing connections. */
     public void cut() {
         links.forEach(Link::reset);
     }
@@ -158,19 +159,19 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     /**
-     * Lets one of {@link #FAULTS} befall all clients of a store, as {@link Faults#begin} wants it; for a store whose clients
-     * reach all its servers through these.
+     * Injects one of {@link #FAULTS} for all clients of a store, as {@link Faults#begin} requires. The clients must
+     * reach all of the store's servers through these proxies.
      *
-     * <p>A connection that lost bytes is reset when the fault ends: what comes later must not be taken for what was lost.
-     * One whose bytes are late is reset at its client's end after half a second, so that the client goes on by a new one, and
-     * undoes what has not arrived yet.
+     * <p>A connection that lost bytes is reset when the fault ends, so that later data is not mistaken for the lost
+     * data. A connection with delayed requests is reset on the client's side after half a second, so that the client
+     * reconnects and undoes the requests that have not arrived yet.
      *
-     * @return what ends it when it is closed, and then {@link #heal}s
-     * @throws IllegalArgumentException for a fault that is not one of the network
+     * @return a handle that ends the fault and calls {@link #heal} when closed
+     * @throws IllegalArgumentException if the fault is not in {@link #FAULTS}
      */
     public static AutoCloseable begin(Fault fault, Collection<TcpProxy> network) {
         if (!FAULTS.contains(fault)) {
-            throw new IllegalArgumentException("fault: " + fault + " is none that a network can cause, as " + FAULTS);
+            throw new IllegalArgumentException("fault: " + fault + " is not a network fault; expected one of " + FAULTS);
         }
         List<TcpProxy> all = List.copyOf(network);
         all.forEach(each -> each.begin(fault));
@@ -210,7 +211,7 @@ public final class TcpProxy implements AutoCloseable {
         broken.forEach(Link::reset);
     }
 
-    /** Passes everything again, what was held too; also forgets a reply still to be lost. */
+    /** Forwards all traffic again, including held bytes, and cancels a pending {@link #loseReplyTo(Predicate)}. */
     public void heal() {
         refuse = false;
         delay = Duration.ZERO;
@@ -219,7 +220,7 @@ public final class TcpProxy implements AutoCloseable {
         replies(Mode.PASS);
     }
 
-    /** Resets all connections, and takes no more. */
+    /** Resets all connections and stops accepting new ones. */
     @Override
     public void close() {
         try {

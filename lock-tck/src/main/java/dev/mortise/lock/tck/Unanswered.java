@@ -100,8 +100,8 @@ final class Unanswered {
             return "this test setup cannot drop responses";
         }
         return rule == Rule.R7_6 || rule == Rule.R7_11
-                ? "no call was left without an answer: the client asks again by itself"
-                : "no answer was lost in " + TRIES + " tries of Faults.loseReply()";
+                ? "every call got a response, because the backend retries on its own"
+                : "no response was dropped in " + TRIES + " tries of Faults.loseReply()";
     }
 
     static Tried test(Rule rule, Store store, Guarantees guarantees, Delays delays, String prefix) throws Exception {
@@ -128,7 +128,7 @@ final class Unanswered {
             if (again) {
                 return null;
             }
-            seen = "a store that is well did not answer: " + e;
+            seen = "a call to a healthy store failed: " + e;
         } finally {
             kit.store.faults().ifPresent(Faults::heal);
             kit.open.forEach(LockBackend::close);
@@ -167,20 +167,20 @@ final class Unanswered {
             Lost lost = loses(() -> answer[0] = one.renew(List.of(held)));
             require(
                     answer[0].ended().isEmpty() || overdue(held),
-                    "a renewal whose answer was lost came back as ended, before the deadline");
+                    "a renewal whose response was lost was reported as ended before the deadline");
             if (lost.befell() || answer[0].live().isEmpty()) {
                 tries++;
                 Renewal again = one.renew(List.of(held));
                 require(
                         again.ended().isEmpty() || overdue(held),
-                        "a renewal asked for again after its answer was lost came back as ended");
+                        "a renewal that was retried after a lost response was reported as ended");
                 for (Grant live : again.live()) {
-                    require(live.token() == held.token(), "the token of a renewal asked for again is another");
+                    require(live.token() == held.token(), "a retried renewal returned a different token");
                 }
                 Attempt attempt = two.acquire(claim("a" + i, longLease()), Duration.ZERO);
                 boolean over = overdue(held);
                 attempt.grant().ifPresent(grant -> two.release(grant.claim()));
-                require(attempt.grant().isEmpty() || over, "another got the lock after a renewal without an answer");
+                require(attempt.grant().isEmpty() || over, "another client got the lock after a renewal whose response was lost");
             }
             one.release(held.claim());
         }
@@ -203,14 +203,14 @@ final class Unanswered {
                 next = claim("a" + i, longLease());
                 attempt = two.acquire(next, Duration.ZERO);
             }
-            require(attempt.grant().isPresent(), "the lock is not free after a release that was asked for again");
+            require(attempt.grant().isPresent(), "the lock is not free after a retried release");
             Grant held = attempt.grant().orElseThrow();
             untilAcknowledged(one, claim);
             untilAcknowledged(one, claim);
             require(
                     two.renew(List.of(held)).ended().isEmpty() || overdue(held),
-                    "a release asked for again, after its answer was lost, ended the claim of the next holder");
-            require(two.release(next) || overdue(held), "the next holder's claim was gone after the other's release");
+                    "a release that was retried after a lost response ended the next holder's claim");
+            require(two.release(next) || overdue(held), "the next holder's claim was gone after the previous holder's release");
         }
     }
 
@@ -226,25 +226,25 @@ final class Unanswered {
             Optional<Grant> again = two.adopt(held, heir);
             require(
                     again.isPresent() || overdue(held),
-                    "the heir asked again after its answer was lost, and got nothing");
+                    "an adopt that was retried after a lost response returned empty");
             if (again.isEmpty()) {
                 continue;
             }
             Grant got = again.get();
-            require(got.token() > held.token(), "the heir's token is " + got.token() + ", after " + held.token());
+            require(got.token() > held.token(), "the heir's token " + got.token() + " is not larger than " + held.token());
             require(
                     two.adopt(held, heir).map(Grant::token).orElse(got.token()) == got.token(),
-                    "the heir asked a third time, and got another token");
+                    "the heir's third adopt returned a different token");
             require(
                     one.renew(List.of(held)).live().isEmpty(),
-                    "the former owner's renewal came back live after the heir had taken over");
+                    "the former owner's renewal was reported as live after the adoption");
             require(
                     !one.release(held.claim()),
-                    "the former owner's release answered true after the heir had taken over");
+                    "the former owner's release returned true after the adoption");
             require(
                     three.adopt(held, claim("a" + i, longLease())).isEmpty(),
-                    "a second heir got what the first had taken over with an answer that was lost");
-            require(two.release(heir) || overdue(got), "the heir's claim was gone at its release");
+                    "a second heir adopted a claim that the first had adopted with a lost response");
+            require(two.release(heir) || overdue(got), "the heir's release of its live claim returned false");
         }
     }
 
@@ -291,7 +291,7 @@ final class Unanswered {
                 return last;
             } catch (LockStoreException e) {
                 // Its connection broke, and it is told so only now.
-                require(System.nanoTime() - until < 0, "no acquire had an answer for " + delays.longest() + ": " + e);
+                require(System.nanoTime() - until < 0, "no acquire got a response within " + delays.longest() + ": " + e);
             }
         }
     }
@@ -321,7 +321,7 @@ final class Unanswered {
             } catch (LockStoreException e) {
                 // Its connection broke, too, and it is told so only now.
                 untilAcknowledged(two, other);
-                require(System.nanoTime() - until < 0, "no acquire had an answer for " + delays.longest() + ": " + e);
+                require(System.nanoTime() - until < 0, "no acquire got a response within " + delays.longest() + ": " + e);
             }
         }
     }
@@ -331,7 +331,7 @@ final class Unanswered {
             tries++;
             require(
                     lost.mayHaveTakenEffect(),
-                    what + " and had no answer threw with mayHaveTakenEffect() false: " + lost);
+                    what + " and whose response was lost threw with mayHaveTakenEffect() false: " + lost);
         }
     }
 
@@ -344,7 +344,7 @@ final class Unanswered {
         long freed = guarantees.freedWithin(unit.multipliedBy(3)).toNanos();
         // As a clock sees it that goes at another speed.
         long latest = System.nanoTime() + freed + Event.margin(freed);
-        untilGranted("a", latest, "after the longest lease of a chain of acquires without answers was over");
+        untilGranted("a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
 
         for (boolean reversed : new boolean[] {false, true}) {
             String name = reversed ? "c" : "b";
@@ -355,7 +355,7 @@ final class Unanswered {
             }
             // A minority of servers may hear of a release when its connection is there again.
             long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
-            untilGranted(name, soon, "soon after each of a chain of acquires without answers was released");
+            untilGranted(name, soon, "soon after a series of acquires with lost responses were all released");
         }
     }
 
@@ -392,8 +392,8 @@ final class Unanswered {
             Optional<Attempt> answer = answer(call);
             tries++;
             if (answer.isPresent() && answer.get().grant().isEmpty()) {
-                throw new Broken("an acquire in whose middle the connections broke was refused, though nobody else had"
-                        + " asked: it met its own first sending");
+                throw new Broken("an acquire was refused after its connections broke, although no other owner had requested"
+                        + " the lock: the resent request conflicted with its own first attempt");
             }
             if (answer.isPresent()) {
                 kept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
@@ -406,7 +406,7 @@ final class Unanswered {
                                 + freed
                                 + Event.margin(freed)
                                 + Ordeal.grace(delays).toNanos(),
-                        "a lease after an acquire in whose middle the connections broke, and its release");
+                        "one lease after releasing an acquire during which the connections broke");
             }
         }
         Checker.Verdict verdict = Checker.check(
@@ -416,7 +416,7 @@ final class Unanswered {
         Set<Rule> told = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
         for (Finding finding : verdict.findings()) {
             if (told.contains(finding.rule())) {
-                throw new Broken("where connections broke in the middle of an acquire: " + finding.what());
+                throw new Broken("after the connections broke during an acquire: " + finding.what());
             }
         }
     }
@@ -472,25 +472,25 @@ final class Unanswered {
             tries++;
             require(
                     one.isEmpty() || other.isEmpty(),
-                    "two heirs that came at a time both got the lock, with tokens "
+                    "two simultaneous heirs both got the lock, with tokens "
                             + one.map(Grant::token).orElse(0L) + " and "
                             + other.map(Grant::token).orElse(0L));
             require(
                     one.isPresent() || other.isPresent() || over,
-                    "of two heirs that came at a time, while others waited, none got the lock");
+                    "neither of two simultaneous heirs got the lock while other clients waited");
             Recorder.Client winner = one.isPresent() ? two : three;
             Optional<Grant> won = one.isPresent() ? one : other;
             if (won.isPresent()) {
                 Grant grant = won.get();
                 require(
                         grant.token() > held.token(),
-                        "the heir's token is " + grant.token() + ", after " + held.token());
+                        "the heir's token " + grant.token() + " is not larger than " + held.token());
                 require(
                         winner.renew(List.of(grant)).ended().isEmpty() || overdue(grant),
-                        "the heir's claim had ended at once, while others waited");
+                        "the heir's claim ended immediately while other clients waited");
                 for (FutureTask<Attempt> wait : waiting) {
                     boolean passed = wait.isDone() && wait.get().grant().isPresent();
-                    require(!passed || overdue(grant), "one who waited got the lock beside the heir");
+                    require(!passed || overdue(grant), "a waiter got the lock while the heir held it");
                 }
             }
             two.release(first);
@@ -507,7 +507,7 @@ final class Unanswered {
         while (!left.isEmpty()) {
             require(
                     System.nanoTime() - until < 0,
-                    "a waiter with a patience of " + delays.longest() + " has not come back");
+                    "a waiter with a patience of " + delays.longest() + " did not return");
             for (int i = 0; i < waiting.size(); i++) {
                 if (waiting.get(i).isDone() && left.remove(claims.get(i))) {
                     untilAcknowledged(i == 0 ? one : two, claims.get(i));
@@ -581,7 +581,7 @@ final class Unanswered {
                 client.release(claim);
                 return;
             } catch (LockStoreException e) {
-                require(System.nanoTime() - until < 0, "a release had no answer for " + delays.longest() + ": " + e);
+                require(System.nanoTime() - until < 0, "a release got no response within " + delays.longest() + ": " + e);
                 TimeUnit.MILLISECONDS.sleep(10);
             }
         }
@@ -592,7 +592,7 @@ final class Unanswered {
         try {
             return Optional.of(call.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS));
         } catch (TimeoutException e) {
-            throw new Broken("an acquire without patience has not come back within " + delays.longest());
+            throw new Broken("an acquire with zero patience did not return within " + delays.longest());
         } catch (ExecutionException e) {
             if (e.getCause() instanceof LockStoreException) {
                 return Optional.empty();

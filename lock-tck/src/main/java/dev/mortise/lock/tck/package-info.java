@@ -1,6 +1,6 @@
 /**
- * The compatibility kit: {@link dev.mortise.lock.tck.LockTck} is extended by the tests of each backend, with a
- * {@link dev.mortise.lock.tck.Store} that the author writes. The rules that it tests are in {@code docs/spec.md}.
+ * The compatibility kit. A backend's test class extends {@link dev.mortise.lock.tck.LockTck} and supplies a
+ * {@link dev.mortise.lock.tck.Store}. The rules that the kit tests are in {@code docs/spec.md}.
  */
 @NullMarked
 package dev.mortise.lock.tck;

@@ -177,7 +177,7 @@ class ReportTest {
                 .as("text that is hard to read")
                 .isEmpty();
         if (name.equals("broken")) {
-            assertThat(text).contains("What is broken", "mortise.tck.replay=", "Known to be unsafe, and shown");
+            assertThat(text).contains("What is broken", "mortise.tck.replay=", "Effects of undeclared events");
             assertThat(strings(browser.ask("[...document.querySelectorAll('svg.what text')].map(t => t.textContent)")))
                     .contains("token 1", "server killed", "acquire #0", "release #0", "stop", "kill");
             assertThat(strings(browser.ask(OVERLAPS)))

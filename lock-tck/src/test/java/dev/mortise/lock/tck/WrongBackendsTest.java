@@ -123,7 +123,7 @@ class WrongBackendsTest {
                     + wrong.faults.stream().map(Ordeal::name).sorted().collect(Collectors.joining(", "));
         }
         return Directed.has(wrong.rule) || Unanswered.has(wrong.rule) || FeatureRules.has(wrong.rule)
-                ? "a test of its own"
+                ? "a dedicated test"
                 : "a run in real time";
     }
 
