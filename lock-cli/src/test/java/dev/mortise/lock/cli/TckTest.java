@@ -434,7 +434,8 @@ class TckTest {
                 "etcd://here");
         assertRefused(64, "replay must be a script", "--replay", "aquire 0 a", "etcd://here");
         assertRefused(64, "replay must be a script", "--replay", "acquire 7 a", "etcd://here");
-        assertRefused(64, "cannot be combined with --no-processes", "--no-processes", "--fence", "jdbc:h2:/x", "etcd://here");
+        assertRefused(
+                64, "cannot be combined with --no-processes", "--no-processes", "--fence", "jdbc:h2:/x", "etcd://here");
         assertRefused(64, "MORTISE_PASSWORD", "--fence", "jdbc:h2:/x;PASSWORD=" + SECRET, "etcd://here");
         assertRefused(64, "jdbc:postgresql:, jdbc:mariadb:", "--fence", "jdbc:oracle:thin:@x", "etcd://here");
         assertRefused(64, "prefix must be 1 to 24", "--prefix", "a b", "etcd://here");

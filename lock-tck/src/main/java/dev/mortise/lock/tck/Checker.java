@@ -320,7 +320,8 @@ final class Checker {
                 find(
                         Rule.R3_3,
                         e.op() + ": the response was delayed by " + ms(e.late()) + ", but since is only "
-                                + ms(e.returned() - e.since()) + " before its arrival; read since before sending the request");
+                                + ms(e.returned() - e.since())
+                                + " before its arrival; read since before sending the request");
             }
         }
         if (e.since() > e.returned()) {
@@ -442,7 +443,8 @@ final class Checker {
                     ms(e.invoked() - life.over) + " after it had ended; cause: "
                             + life.end.name().toLowerCase(Locale.ROOT));
         } else if (life.possibleEnd < e.invoked()) {
-            lateAnswer(Rule.R2_6, life, e, ms(e.invoked() - life.possibleEnd) + " after the latest expiry of its lease");
+            lateAnswer(
+                    Rule.R2_6, life, e, ms(e.invoked() - life.possibleEnd) + " after the latest expiry of its lease");
         } else if (endedMeanwhile(life, e)) {
             triedToWait(life, e);
             if (e.outcome() == Outcome.DONE) {
@@ -712,7 +714,10 @@ final class Checker {
                     tried(Rule.R5_5);
                 }
                 if (life.token <= largest.token) {
-                    find(Rule.R5_2, life + " was requested after " + largest + " had been granted, but its token is not larger");
+                    find(
+                            Rule.R5_2,
+                            life + " was requested after " + largest
+                                    + " had been granted, but its token is not larger");
                     free(largest, life);
                 }
             }
@@ -721,7 +726,10 @@ final class Checker {
 
     private void free(Life before, Life after) {
         if (before.possibleEnd < after.first.invoked()) {
-            find(Rule.R5_5, after + " was granted after the lock had been free, and its token is not larger than that of " + before);
+            find(
+                    Rule.R5_5,
+                    after + " was granted after the lock had been free, and its token is not larger than that of "
+                            + before);
         }
     }
 
@@ -815,8 +823,8 @@ final class Checker {
                 if (longest > 0 && e.value() > longest) {
                     find(
                             Rule.R4_7,
-                            "a refusal reported a remaining time of " + ms(e.value()) + ", but no lease lasts longer than "
-                                    + ms(longest));
+                            "a refusal reported a remaining time of " + ms(e.value())
+                                    + ", but no lease lasts longer than " + ms(longest));
                 }
             }
         }
@@ -895,7 +903,9 @@ final class Checker {
                 }
                 what += ": " + before + " was released " + ms(e.invoked() - before.possibleEnd) + " earlier";
                 boolean waited = refusedMeanwhile(before);
-                find(waited ? Rule.R4_4 : Rule.R2_4, what + (waited ? ", and other attempts were refused while it held the lock" : ""));
+                find(
+                        waited ? Rule.R4_4 : Rule.R2_4,
+                        what + (waited ? ", and other attempts were refused while it held the lock" : ""));
                 find(Rule.R1_2, what);
             }
             case ENDED ->

@@ -216,7 +216,8 @@ final class ClientLog {
             case "written" -> wrote(attempt, writing.remove(attempt), Outcome.DONE, at);
             case "rejected" -> wrote(attempt, writing.remove(attempt), Outcome.REFUSED, at);
             case "unwritten" -> wrote(attempt, writing.remove(attempt), Outcome.UNKNOWN, at);
-            default -> throw new IllegalStateException("unexpected log entry from a client process: " + Arrays.toString(w));
+            default ->
+                throw new IllegalStateException("unexpected log entry from a client process: " + Arrays.toString(w));
         }
     }
 

@@ -106,7 +106,9 @@ final class Directed {
                             && !g.shortestLease().isZero()
                             && g.shortestLease().compareTo(g.longestLease()) <= 0,
                     "invalid range of leases: from " + g.shortestLease() + " to " + g.longestLease());
-            require(!g.granularity().isNegative() && !g.granularity().isZero(), "the granularity must be positive, but is " + g.granularity());
+            require(
+                    !g.granularity().isNegative() && !g.granularity().isZero(),
+                    "the granularity must be positive, but is " + g.granularity());
             for (Duration lease : List.of(g.shortestLease(), delays.shortLease(g, 1), delays.longLease(g))) {
                 require(
                         g.freedWithin(lease).compareTo(lease) >= 0,
@@ -125,7 +127,9 @@ final class Directed {
             if (!g.outlivesClient()) {
                 try {
                     Optional<Grant> adopted = other.adopt(grant, heir);
-                    throw new Broken("outlivesClient is not declared, so adopt must throw IllegalStateException, but it returned " + adopted);
+                    throw new Broken(
+                            "outlivesClient is not declared, so adopt must throw IllegalStateException, but it returned "
+                                    + adopted);
                 } catch (IllegalStateException e) {
                     return;
                 } finally {
@@ -161,8 +165,12 @@ final class Directed {
             }
             String what = "after another client closed, ";
             try {
-                require(other.renew(List.of(held)).ended().isEmpty() || overdue(held), what + "a live claim was reported as ended");
-                require(other.release(held.claim()) || overdue(held), what + "the release of a live claim returned false");
+                require(
+                        other.renew(List.of(held)).ended().isEmpty() || overdue(held),
+                        what + "a live claim was reported as ended");
+                require(
+                        other.release(held.claim()) || overdue(held),
+                        what + "the release of a live claim returned false");
             } catch (RuntimeException e) {
                 throw new Broken(what + "a call threw " + e);
             }
@@ -182,7 +190,9 @@ final class Directed {
                 try {
                     Attempt a = one.acquire(first, Duration.ZERO);
                     Attempt b = other.acquire(second, Duration.ZERO);
-                    require(a.grant().isPresent() && b.grant().isPresent(), "two different names could not be held at the same time: " + both);
+                    require(
+                            a.grant().isPresent() && b.grant().isPresent(),
+                            "two different names could not be held at the same time: " + both);
                     require(one.release(first), "releasing the first name returned false: " + both);
                     require(
                             other.renew(List.of(b.grant().get())).ended().isEmpty(),
@@ -230,7 +240,8 @@ final class Directed {
             Claim claim = claim(held.name(), held.lease());
             Call call = new Call(() -> other.acquire(claim, Duration.ZERO));
             try {
-                Attempt attempt = call.within(delays.longest(), "acquire with zero patience on a held lock did not return");
+                Attempt attempt =
+                        call.within(delays.longest(), "acquire with zero patience on a held lock did not return");
                 require(attempt.grant().isEmpty(), "a held lock was granted");
             } finally {
                 call.stop();
@@ -278,8 +289,7 @@ final class Directed {
                     if (!expires) {
                         one.release(held);
                     }
-                    Attempt attempt =
-                            call.within(patience.plus(delays.longest()), "a waiting acquire did not return");
+                    Attempt attempt = call.within(patience.plus(delays.longest()), "a waiting acquire did not return");
                     require(
                             attempt.grant().isPresent(),
                             "a waiter with a patience of " + patience + " did not get the lock, although it was "
@@ -366,8 +376,8 @@ final class Directed {
                 waiter.hasBegun();
                 TimeUnit.NANOSECONDS.sleep(wait.toNanos());
                 one.release(held);
-                Attempt attempt = call.within(
-                        delays.longest().plus(delays.longest()), "a waiting acquire did not return");
+                Attempt attempt =
+                        call.within(delays.longest().plus(delays.longest()), "a waiting acquire did not return");
                 require(attempt.grant().isPresent(), "a waiter did not get the lock, although it was released");
                 Grant grant = attempt.grant().get();
                 Renewal renewal = other.renew(List.of(grant));
@@ -377,7 +387,9 @@ final class Directed {
                 Attempt second = third.acquire(next, Duration.ZERO);
                 boolean over = overdue(live);
                 third.release(next);
-                require(second.grant().isEmpty() || over, "another client got the lock while the grant after a long wait was live");
+                require(
+                        second.grant().isEmpty() || over,
+                        "another client got the lock while the grant after a long wait was live");
             } finally {
                 call.stop();
                 waiter.release();

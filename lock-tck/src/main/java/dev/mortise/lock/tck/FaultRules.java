@@ -158,7 +158,8 @@ final class FaultRules {
                         + (store.faults().isEmpty()
                                 ? "Store.faults() is empty"
                                 : "Faults.possible() has none of " + own)
-                        + "; add one of " + own + " to Faults.possible() and implement it in Faults.begin(), or do not declare " + event);
+                        + "; add one of " + own
+                        + " to Faults.possible() and implement it in Faults.begin(), or do not declare " + event);
             }
         }
     }
@@ -326,7 +327,9 @@ final class FaultRules {
         what.append(
                 lost
                         ? "; an update was lost"
-                        : refused ? "; the resource rejected the write with the older token, and no update was lost" : "");
+                        : refused
+                                ? "; the resource rejected the write with the older token, and no update was lost"
+                                : "");
         findings.addShown(new Findings.Shown(fault, what.toString(), exclusion, tokens, history));
     }
 

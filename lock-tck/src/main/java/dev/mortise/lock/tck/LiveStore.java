@@ -203,7 +203,8 @@ final class LiveStore implements Store {
 
         private void begin(Claim claim) {
             if (!claim.name().startsWith(prefix)) {
-                throw new IllegalStateException("the kit may not use a name outside its prefix: " + Claim.printable(claim.name()));
+                throw new IllegalStateException(
+                        "the kit may not use a name outside its prefix: " + Claim.printable(claim.name()));
             }
             gate.readLock().lock();
             if (ended) {

@@ -308,8 +308,8 @@ final class Ordeal {
                 broken(
                         Rule.R6_4,
                         "w",
-                        "a client that had been waiting since before the fault did not get the lock within " + most.toMillis()
-                                + " ms, although the lock was released");
+                        "a client that had been waiting since before the fault did not get the lock within "
+                                + most.toMillis() + " ms, although the lock was released");
             }
             waiter.interrupt();
             waiter.join(delays.longest().toMillis());
@@ -540,7 +540,8 @@ final class Ordeal {
             if (System.nanoTime() > until) {
                 broken(
                         Rule.R6_4,
-                        "client " + of.client.number + ", which connected before the fault, got no response to a release within "
+                        "client " + of.client.number
+                                + ", which connected before the fault, got no response to a release within "
                                 + delays.longest() + " after the fault ended");
                 silent.add(of.client);
                 return;
@@ -569,7 +570,9 @@ final class Ordeal {
                         name,
                         "client " + client.number + " did not get lock " + name + " within "
                                 + Duration.ofNanos(System.nanoTime() - over).toMillis() + " ms after the fault ended: "
-                                + (made.unanswered ? "no response" : "refused, although the lock no longer has a holder"));
+                                + (made.unanswered
+                                        ? "no response"
+                                        : "refused, although the lock no longer has a holder"));
                 return made;
             }
             TimeUnit.MILLISECONDS.sleep(pause);
@@ -659,8 +662,7 @@ final class Ordeal {
                 try {
                     return locks.lock(prefix + "h")
                             .tryAcquire(delays.longest())
-                            .orElseThrow(() -> new IllegalStateException(
-                                    "a free lock was not granted: see rule 1.2"));
+                            .orElseThrow(() -> new IllegalStateException("a free lock was not granted: see rule 1.2"));
                 } catch (LockStoreException e) {
                     if (System.nanoTime() - until > 0) {
                         throw e;
@@ -794,7 +796,9 @@ final class Ordeal {
         try {
             return connectWhenWell(7);
         } catch (RuntimeException e) {
-            broken(Rule.R6_4, "no new client could connect within " + delays.longest() + " after the fault ended: " + e);
+            broken(
+                    Rule.R6_4,
+                    "no new client could connect within " + delays.longest() + " after the fault ended: " + e);
             return null;
         }
     }

@@ -301,10 +301,11 @@ final class ProcessPlayer {
         long until = System.nanoTime() + limit;
         for (int i = 0; i < Scenario.CLIENTS; i++) {
             if (answer(ends.get(i), Math.max(1, until - System.nanoTime())) == null) {
-                history.broken(new Finding(
-                        faulty ? Rule.R6_5 : Rule.R4_2,
-                        "a call of client " + i + " had not returned " + ClientLog.ms(limit)
-                                + " after all faults and pauses had ended, which exceeds its patience plus the call timeout"));
+                history.broken(
+                        new Finding(
+                                faulty ? Rule.R6_5 : Rule.R4_2,
+                                "a call of client " + i + " had not returned " + ClientLog.ms(limit)
+                                        + " after all faults and pauses had ended, which exceeds its patience plus the call timeout"));
                 kill(i);
             }
         }

@@ -344,7 +344,9 @@ final class Report {
         }
         if (page) {
             if (g.quarantines()) {
-                declared.put("after a crash", "the lock stays unavailable for up to that long again, counted from the next acquire");
+                declared.put(
+                        "after a crash",
+                        "the lock stays unavailable for up to that long again, counted from the next acquire");
             }
             declared.put("fair", g.fair() ? "yes" : "no");
             declared.put("outlives its client", g.outlivesClient() ? "yes" : "no");

@@ -62,7 +62,8 @@ record Settings(
 
     Settings tolerating(Set<String> numbers) {
         if (!RoutineRules.NUMBERS.containsAll(numbers)) {
-            throw new IllegalArgumentException("toleratedFailures() may contain only rules of chapter 8, but is " + numbers);
+            throw new IllegalArgumentException(
+                    "toleratedFailures() may contain only rules of chapter 8, but is " + numbers);
         }
         return new Settings(
                 clock,

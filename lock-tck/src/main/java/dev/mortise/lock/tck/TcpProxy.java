@@ -171,7 +171,8 @@ public final class TcpProxy implements AutoCloseable {
      */
     public static AutoCloseable begin(Fault fault, Collection<TcpProxy> network) {
         if (!FAULTS.contains(fault)) {
-            throw new IllegalArgumentException("fault: " + fault + " is not a network fault; expected one of " + FAULTS);
+            throw new IllegalArgumentException(
+                    "fault: " + fault + " is not a network fault; expected one of " + FAULTS);
         }
         List<TcpProxy> all = List.copyOf(network);
         all.forEach(each -> each.begin(fault));

@@ -180,7 +180,9 @@ final class Unanswered {
                 Attempt attempt = two.acquire(claim("a" + i, longLease()), Duration.ZERO);
                 boolean over = overdue(held);
                 attempt.grant().ifPresent(grant -> two.release(grant.claim()));
-                require(attempt.grant().isEmpty() || over, "another client got the lock after a renewal whose response was lost");
+                require(
+                        attempt.grant().isEmpty() || over,
+                        "another client got the lock after a renewal whose response was lost");
             }
             one.release(held.claim());
         }
@@ -210,7 +212,9 @@ final class Unanswered {
             require(
                     two.renew(List.of(held)).ended().isEmpty() || overdue(held),
                     "a release that was retried after a lost response ended the next holder's claim");
-            require(two.release(next) || overdue(held), "the next holder's claim was gone after the previous holder's release");
+            require(
+                    two.release(next) || overdue(held),
+                    "the next holder's claim was gone after the previous holder's release");
         }
     }
 
@@ -231,16 +235,16 @@ final class Unanswered {
                 continue;
             }
             Grant got = again.get();
-            require(got.token() > held.token(), "the heir's token " + got.token() + " is not larger than " + held.token());
+            require(
+                    got.token() > held.token(),
+                    "the heir's token " + got.token() + " is not larger than " + held.token());
             require(
                     two.adopt(held, heir).map(Grant::token).orElse(got.token()) == got.token(),
                     "the heir's third adopt returned a different token");
             require(
                     one.renew(List.of(held)).live().isEmpty(),
                     "the former owner's renewal was reported as live after the adoption");
-            require(
-                    !one.release(held.claim()),
-                    "the former owner's release returned true after the adoption");
+            require(!one.release(held.claim()), "the former owner's release returned true after the adoption");
             require(
                     three.adopt(held, claim("a" + i, longLease())).isEmpty(),
                     "a second heir adopted a claim that the first had adopted with a lost response");
@@ -291,7 +295,9 @@ final class Unanswered {
                 return last;
             } catch (LockStoreException e) {
                 // Its connection broke, and it is told so only now.
-                require(System.nanoTime() - until < 0, "no acquire got a response within " + delays.longest() + ": " + e);
+                require(
+                        System.nanoTime() - until < 0,
+                        "no acquire got a response within " + delays.longest() + ": " + e);
             }
         }
     }
@@ -321,7 +327,9 @@ final class Unanswered {
             } catch (LockStoreException e) {
                 // Its connection broke, too, and it is told so only now.
                 untilAcknowledged(two, other);
-                require(System.nanoTime() - until < 0, "no acquire got a response within " + delays.longest() + ": " + e);
+                require(
+                        System.nanoTime() - until < 0,
+                        "no acquire got a response within " + delays.longest() + ": " + e);
             }
         }
     }
@@ -344,7 +352,8 @@ final class Unanswered {
         long freed = guarantees.freedWithin(unit.multipliedBy(3)).toNanos();
         // As a clock sees it that goes at another speed.
         long latest = System.nanoTime() + freed + Event.margin(freed);
-        untilGranted("a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
+        untilGranted(
+                "a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
 
         for (boolean reversed : new boolean[] {false, true}) {
             String name = reversed ? "c" : "b";
@@ -392,8 +401,9 @@ final class Unanswered {
             Optional<Attempt> answer = answer(call);
             tries++;
             if (answer.isPresent() && answer.get().grant().isEmpty()) {
-                throw new Broken("an acquire was refused after its connections broke, although no other owner had requested"
-                        + " the lock: the resent request conflicted with its own first attempt");
+                throw new Broken(
+                        "an acquire was refused after its connections broke, although no other owner had requested"
+                                + " the lock: the resent request conflicted with its own first attempt");
             }
             if (answer.isPresent()) {
                 kept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
@@ -581,7 +591,9 @@ final class Unanswered {
                 client.release(claim);
                 return;
             } catch (LockStoreException e) {
-                require(System.nanoTime() - until < 0, "a release got no response within " + delays.longest() + ": " + e);
+                require(
+                        System.nanoTime() - until < 0,
+                        "a release got no response within " + delays.longest() + ": " + e);
                 TimeUnit.MILLISECONDS.sleep(10);
             }
         }
