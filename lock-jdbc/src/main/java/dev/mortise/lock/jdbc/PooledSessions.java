@@ -9,6 +9,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
@@ -32,6 +33,12 @@ final class PooledSessions implements SessionSource {
     /** Released by every borrower, so that connections are only attempted for callers. */
     private final Semaphore demand = new Semaphore(0);
 
+    /** Shared with HikariCP. */
+    private final ScheduledThreadPoolExecutor timer =
+            new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-jdbc-pool"));
+
+    private final Loans loans = new Loans(timer);
+
     private final AtomicReference<@Nullable Connection> first = new AtomicReference<>();
     private volatile @Nullable HikariDataSource pool;
     private volatile boolean closed;
@@ -39,6 +46,7 @@ final class PooledSessions implements SessionSource {
     PooledSessions(ServerDialect dialect, Duration callTimeout) {
         this.dialect = dialect;
         this.callTimeout = callTimeout;
+        timer.setRemoveOnCancelPolicy(true);
     }
 
     /** The first call, which opens the backend, must finish before others begin. */
@@ -51,6 +59,10 @@ final class PooledSessions implements SessionSource {
             // Loading the pool's classes is not the server's delay.
             return borrow(Math.max(nanos, TimeUnit.SECONDS.toNanos(3)));
         }
+        Connected recent = loans.take();
+        if (recent != null) {
+            return recent;
+        }
         Connection connection = borrower.connect(
                 () -> {
                     if (demand.availablePermits() == 0) {
@@ -59,7 +71,9 @@ final class PooledSessions implements SessionSource {
                     return known.getConnection();
                 },
                 nanos);
-        return new Connected(dialect.session(connection));
+        Connected db = new Connected(dialect.session(connection));
+        loans.begin(db);
+        return db;
     }
 
     private HikariConfig config() {
@@ -70,6 +84,7 @@ final class PooledSessions implements SessionSource {
         config.setJdbcUrl("jdbc:mysql:");
         config.setPoolName("mortise-jdbc-pool");
         config.setThreadFactory(Threads.factory("mortise-jdbc-pool"));
+        config.setScheduledExecutor(timer);
         config.setMaximumPoolSize(dialect.sessions());
         config.setMinimumIdle(0);
         config.setIdleTimeout(LONGEST_IDLE.toMillis());
@@ -114,11 +129,11 @@ final class PooledSessions implements SessionSource {
 
     @Override
     public void giveBack(Connected db, boolean healthy) {
-        if (healthy) {
-            db.close();
-        } else {
+        if (!healthy) {
             // This closes it. Returning it as well would make HikariCP reset a connection that it no longer has.
             Objects.requireNonNull(pool).evictConnection(db.session.connection());
+        } else if (!loans.keep(db)) {
+            db.close();
         }
     }
 
@@ -127,6 +142,7 @@ final class PooledSessions implements SessionSource {
         HikariDataSource known = pool;
         if (known != null && !closed) {
             known.getHikariPoolMXBean().softEvictConnections();
+            loans.endAll();
         }
     }
 
@@ -144,7 +160,9 @@ final class PooledSessions implements SessionSource {
         if (known != null) {
             CountDownLatch done = new CountDownLatch(1);
             Threads.start("mortise-jdbc-pool-close", () -> {
+                loans.endAll();
                 known.close();
+                timer.shutdownNow();
                 done.countDown();
             });
             boolean unused = Deadline.after(callTimeout.dividedBy(2)).awaitUninterruptibly(done::await);
