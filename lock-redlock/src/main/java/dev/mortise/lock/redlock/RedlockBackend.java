@@ -47,7 +47,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
      */
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(4);
 
-    private static final Duration LONGEST_PAUSE = Duration.ofMillis(200);
+    private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
 
     private final String store;
     private final Set<String> versions;
@@ -146,9 +146,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
                 resends.retryOrThrow(e, closed);
             }
         }
+        // Refusals count too, so that waiters poll less often when they overload the servers.
+        long before = roundTrip;
+        roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
         if (outcome instanceof Outcome.Granted granted) {
-            long before = roundTrip;
-            roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
             return Attempt.granted(claim.granted(Duration.ofMillis(lease), granted.token(), granted.since()));
         }
         long rest = ((Outcome.Held) outcome).restMillis();

@@ -39,6 +39,20 @@ class SplitVoteTest {
         three.close();
     }
 
+    /** Waiters that keep polling overloaded servers split every vote, so that none gets the lock. */
+    @Test
+    void slowRefusalsLengthenTheRetryDelay() throws Exception {
+        LockBackend client = three.client(Duration.ofSeconds(10));
+        assertThat(holds.take(client, "busy", LEASE)).isPresent();
+        three.proxies.forEach(proxy -> proxy.delayReplies(Duration.ofMillis(100)));
+        Duration pause = Duration.ZERO;
+        for (int i = 0; i < 10; i++) {
+            pause = client.acquire(Claim.of("busy", "waiter-" + i, LEASE), Duration.ZERO)
+                    .pause();
+        }
+        assertThat(pause).isBetween(Duration.ofMillis(250), Duration.ofSeconds(1));
+    }
+
     /** Each client is nearer to another server. */
     @ParameterizedTest
     @ValueSource(strings = {"all up", "one killed", "one paused"})
