@@ -1,24 +1,20 @@
 package dev.mortise.lock.bench;
 
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
-/**
- * One run: scenario by scenario, the processes of all peers are started and warmed up, and then measured in turn, round by
- * round, so that what else the machine does hits all alike. For one thread, but for {@link #close}.
- */
+/** One run of the benchmark, store by store. For one thread, except {@link #close}. */
 final class Bench implements AutoCloseable {
     /**
      * What is done.
@@ -45,22 +41,18 @@ final class Bench implements AutoCloseable {
     private final Plan plan;
     private final Consumer<String> progress;
     private final Results results = new Results();
-    private final List<AutoCloseable> open = new CopyOnWriteArrayList<>();
-    private volatile boolean closed;
+    private final List<Crew> crews = new CopyOnWriteArrayList<>();
+    private final List<Servers> running = new CopyOnWriteArrayList<>();
     private final Set<String> serverVersions = new LinkedHashSet<>();
+    private volatile boolean closed;
 
     Bench(Plan plan, Consumer<String> progress) {
         this.plan = plan;
         this.progress = progress;
     }
 
-    /** Peers that fail are in the results with their failure. */
-    Results run() throws InterruptedException {
-        for (Tier tier : Tier.values()) {
-            if (plan.tiers.contains(tier)) {
-                run(tier);
-            }
-        }
+    /** What has been measured so far. A peer that failed has its failure there. */
+    Results results() {
         return results;
     }
 
@@ -68,219 +60,264 @@ final class Bench implements AutoCloseable {
         return String.join(", ", serverVersions);
     }
 
-    private void run(Tier tier) throws InterruptedException {
-        for (Scenario scenario : Scenario.values()) {
-            if (plan.scenarios.contains(scenario)) {
-                if (scenario == Scenario.IDLE) {
-                    runIdle(tier);
-                } else {
-                    runRounds(tier, scenario);
-                }
+    /** Runs the plan's scenarios on one store. */
+    void run(Tier tier) throws InterruptedException {
+        runTimed(tier, 1, planned(Workload.ALONE, Workload.DISTINCT, Workload.ONE_NAME, Workload.TURNS));
+        runTimed(tier, Scenario.HAND_OFF.size, planned(Workload.HAND_OFF));
+        runHeld(tier, planned(Workload.HOLD));
+        runQueues(tier, planned(Workload.QUEUE));
+        runRestart(tier, planned(Workload.RESTART));
+    }
+
+    /**
+     * Measures the peers in turn, round by round, so that noise affects all alike. The scenarios share processes. The
+     * warm-up always runs on loopback, because a network allows too few operations for the JIT compiler.
+     */
+    private void runTimed(Tier tier, int processes, List<Scenario> scenarios) {
+        List<Peer> peers = peers(tier, scenarios);
+        if (peers.isEmpty()) {
+            return;
+        }
+        Servers local = start(tier, Deployment.LOOPBACK);
+        Map<Peer, Crew> all = new EnumMap<>(Peer.class);
+        for (Peer peer : peers) {
+            progress.accept(tier.title + ": warming up " + peer.title);
+            List<Scenario> own = scenarios.stream().filter(peer::takesPart).toList();
+            attempt(peer, own, () -> {
+                Crew crew = launch(peer, processes, local, Deployment.LOOPBACK);
+                all.put(peer, crew);
+                // 32 threads give the compiler the most operations.
+                boolean many = processes == 1 && peer.takesPart(Scenario.DISTINCT);
+                warmUp(crew, many ? Scenario.DISTINCT : own.get(0), plan.warmUp.dividedBy(2));
+                warmUp(crew, own.get(0), plan.warmUp.dividedBy(2));
+            });
+        }
+        Servers servers = local;
+        for (Scenario scenario : scenarios) {
+            if (scenario.deployment == Deployment.NETWORK && servers == local) {
+                Servers remote = start(tier, Deployment.NETWORK);
+                all.forEach((peer, crew) -> attempt(peer, scenarios, () -> crew.connect(remote, Deployment.NETWORK)));
+                servers = remote;
+            }
+            runRounds(
+                    tier,
+                    scenario,
+                    servers,
+                    all.values().stream()
+                            .filter(crew -> crew.peer.takesPart(scenario))
+                            .toList());
+        }
+        endAll();
+    }
+
+    private void runRounds(Tier tier, Scenario scenario, Servers servers, List<Crew> taking) {
+        for (Crew crew : taking) {
+            attempt(crew.peer, List.of(scenario), () -> warmUp(crew, scenario, plan.round));
+        }
+        for (int round = 1; round <= plan.rounds; round++) {
+            progress.accept(tier.title + " " + scenario + ": round " + round + " of " + plan.rounds);
+            String suffix = "-" + scenario.letter + round;
+            List<Crew> order = new ArrayList<>(taking);
+            Collections.rotate(order, -round);
+            for (Crew crew : order) {
+                attempt(crew.peer, List.of(scenario), () -> {
+                    crew.ready(scenario, crew.peer.name() + suffix);
+                    Sample sample = measure(crew, scenario, servers, plan.round);
+                    crew.finish();
+                    add(crew.peer, scenario, sample);
+                });
             }
         }
     }
 
-    private void runRounds(Tier tier, Scenario scenario) {
-        List<Crew> crews = new ArrayList<>();
-        Servers servers = keep(tier.start());
-        try {
-            serverVersions.add(servers.version());
-            for (Peer peer : peers(tier, scenario)) {
-                progress.accept(tier.title + " " + scenario + ": warming up " + peer.title);
-                attempt(peer, scenario, () -> {
-                    Crew crew = keep(new Crew(peer, scenario, servers, plan.jvm));
-                    crews.add(crew);
-                    crew.await();
-                    crew.ready(peer.name() + "-warm-up");
-                    crew.go(plan.warmUp);
+    /** Acquires one peer at a time. All then hold at once, each on its own servers, so that a request has one author. */
+    private void runHeld(Tier tier, List<Scenario> scenarios) throws InterruptedException {
+        List<Runnable> holders = new ArrayList<>();
+        for (Scenario scenario : scenarios) {
+            for (Peer peer : peers(tier, List.of(scenario))) {
+                progress.accept(tier.title + " " + scenario + ": starting " + peer.title);
+                Servers own = start(tier, Deployment.LOOPBACK);
+                attempt(peer, List.of(scenario), () -> {
+                    Crew crew = launch(peer, 1, own, Deployment.LOOPBACK);
+                    warmUp(crew, Scenario.DISTINCT, plan.round);
+                    crew.ready(scenario, peer.name());
+                    holders.add(() -> attempt(peer, List.of(scenario), () -> {
+                        Sample sample = measure(crew, scenario, own, plan.idle);
+                        sample.values().putAll(crew.finish());
+                        add(peer, scenario, sample);
+                    }));
                 });
             }
-            for (int round = 1; round <= plan.rounds; round++) {
-                progress.accept(tier.title + " " + scenario + ": round " + round + " of " + plan.rounds);
-                String name = "-" + round;
-                List<Crew> order = new ArrayList<>(crews);
-                Collections.rotate(order, -round);
-                for (Crew crew : order) {
-                    attempt(crew.peer, scenario, () -> {
-                        crew.ready(crew.peer.name() + name);
-                        Watch watch = new Watch(servers, List.of(servers), crews);
-                        Map<Measure, Double> values = crew.go(plan.round);
-                        add(crew, watch.sample(values, scenario));
-                    });
-                }
-            }
-        } finally {
-            crews.forEach(this::end);
-            end(servers);
         }
-    }
-
-    /** All at once, each with servers of its own: they do next to nothing. */
-    private void runIdle(Tier tier) throws InterruptedException {
-        List<Crew> crews = new ArrayList<>();
-        List<Servers> servers = new ArrayList<>();
-        try {
-            for (Peer peer : peers(tier, Scenario.IDLE)) {
-                progress.accept(tier.title + " " + Scenario.IDLE + ": starting " + peer.title);
-                Servers own = keep(tier.start());
-                servers.add(own);
-                serverVersions.add(own.version());
-                attempt(peer, Scenario.IDLE, () -> {
-                    Crew crew = keep(new Crew(peer, Scenario.IDLE, own, plan.jvm));
-                    crews.add(crew);
-                    crew.await();
-                    crew.ready(peer.name());
-                });
-            }
-            progress.accept(tier.title + " " + Scenario.IDLE + ": for " + plan.idle.toMillis() / 1e3 + " s");
-            // What came with the acquiring is over.
+        if (!holders.isEmpty()) {
+            progress.accept(tier.title + ": holding for " + plan.idle.toMillis() / 1e3 + " s");
+            // Lets the work that follows an acquisition end.
             TimeUnit.MILLISECONDS.sleep(Math.min(2000, plan.idle.toMillis()));
-            List<Thread> threads = new ArrayList<>();
-            for (Crew crew : crews) {
-                Watch watch = new Watch(crew.servers, servers, crews);
-                Thread thread = new Thread(() -> attempt(
-                        crew.peer, Scenario.IDLE, () -> add(crew, watch.sample(crew.go(plan.idle), Scenario.IDLE))));
-                threads.add(thread);
-                thread.start();
-            }
-            for (Thread thread : threads) {
-                thread.join();
-            }
-        } finally {
-            crews.forEach(this::end);
-            servers.forEach(this::end);
+            inParallel(holders);
+        }
+        endAll();
+    }
+
+    /** One peer at a time, on its own servers. Its queue grows from scenario to scenario. */
+    private void runQueues(Tier tier, List<Scenario> scenarios) {
+        for (Peer peer : peers(tier, scenarios)) {
+            progress.accept(tier.title + ": waiting clients of " + peer.title);
+            Servers servers = start(tier, Deployment.LOOPBACK);
+            attempt(peer, scenarios, () -> {
+                Crew crew = launch(peer, 1, servers, Deployment.LOOPBACK);
+                for (Scenario scenario :
+                        scenarios.stream().filter(peer::takesPart).toList()) {
+                    crew.ready(scenario, peer.name());
+                    // Lets every client join the queue.
+                    crew.go(plan.round.multipliedBy(scenario.size < 100 ? 2 : 4));
+                    add(peer, scenario, measure(crew, scenario, servers, plan.round.multipliedBy(4)));
+                }
+            });
+            endAll();
         }
     }
 
-    private void add(Crew crew, Sample sample) {
+    /** All peers share one cluster, and so see the same restarts. */
+    private void runRestart(Tier tier, List<Scenario> scenarios) throws InterruptedException {
+        List<Peer> peers = peers(tier, scenarios);
+        if (peers.isEmpty()) {
+            return;
+        }
+        Servers servers = start(tier, Deployment.CLUSTER);
+        List<Runnable> reports = new ArrayList<>();
+        for (Peer peer : peers) {
+            attempt(peer, scenarios, () -> {
+                Crew crew = launch(peer, 1, servers, Deployment.CLUSTER);
+                crew.ready(Scenario.RESTART, peer.name());
+                reports.add(() -> attempt(
+                        peer, scenarios, () -> add(peer, Scenario.RESTART, new Sample(crew.finish(), Map.of()))));
+            });
+        }
+        int members = servers.ports().size();
+        for (int member = 0; member < members && !closed; member++) {
+            progress.accept(tier.title + " " + Scenario.RESTART + ": server " + (member + 1) + " of " + members);
+            servers.restart(member);
+            TimeUnit.MILLISECONDS.sleep(tier.restartPause(plan.idle, members).toMillis());
+        }
+        inParallel(reports);
+        endAll();
+    }
+
+    private static void warmUp(Crew crew, Scenario scenario, Duration duration) throws IOException {
+        crew.ready(scenario, crew.peer.name() + "-warm-up-" + scenario.letter);
+        crew.go(duration);
+        crew.finish();
+    }
+
+    private Sample measure(Crew crew, Scenario scenario, Servers servers, Duration duration) throws IOException {
+        Meter meter = new Meter(servers, this::cpu);
+        return meter.sample(crew.go(duration), scenario);
+    }
+
+    private Duration cpu() {
+        return Stream.concat(running.stream().map(Servers::cpu), crews.stream().map(Crew::cpu))
+                .reduce(ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO), Duration::plus);
+    }
+
+    private static void inParallel(List<Runnable> tasks) throws InterruptedException {
+        List<Thread> threads = tasks.stream().map(Thread::new).toList();
+        threads.forEach(Thread::start);
+        for (Thread thread : threads) {
+            thread.join();
+        }
+    }
+
+    private List<Scenario> planned(Workload... workloads) {
+        return plan.scenarios.stream()
+                .filter(scenario -> List.of(workloads).contains(scenario.workload))
+                .sorted()
+                .toList();
+    }
+
+    private List<Peer> peers(Tier tier, List<Scenario> scenarios) {
+        return plan.peers.stream()
+                .filter(peer -> peer.tier() == tier && scenarios.stream().anyMatch(peer::takesPart))
+                .sorted()
+                .toList();
+    }
+
+    private void add(Peer peer, Scenario scenario, Sample sample) {
         synchronized (results) {
-            results.row(crew.scenario, crew.peer).rounds.add(sample);
+            results.row(scenario, peer).rounds.add(sample);
         }
-    }
-
-    private List<Peer> peers(Tier tier, Scenario scenario) {
-        List<Peer> peers = new ArrayList<>();
-        for (Peer peer : Peer.values()) {
-            if (peer.tier() == tier && plan.peers.contains(peer) && peer.scenarios.contains(scenario)) {
-                peers.add(peer);
-            }
-        }
-        return peers;
     }
 
     private interface Step {
         void run() throws IOException;
     }
 
-    private void attempt(Peer peer, Scenario scenario, Step step) {
-        Results.Row row;
+    /** Runs a step that these scenarios depend on. A failure is recorded for each that has no results yet. */
+    private void attempt(Peer peer, List<Scenario> scenarios, Step step) {
+        List<Results.Row> rows;
         synchronized (results) {
-            row = results.row(scenario, peer);
+            rows = scenarios.stream()
+                    .filter(peer::takesPart)
+                    .map(scenario -> results.row(scenario, peer))
+                    .filter(row -> row.failure == null)
+                    .toList();
         }
-        if (closed || row.failure != null) {
+        if (closed || rows.isEmpty()) {
             return;
         }
         try {
             step.run();
         } catch (IOException e) {
-            row.failure = e.getMessage();
-            progress.accept(scenario + ": " + peer.title + ": " + e.getMessage());
+            rows.stream()
+                    .filter(row -> scenarios.size() == 1 || row.rounds.isEmpty())
+                    .forEach(row -> row.failure = e.getMessage());
+            progress.accept(peer.title + ": " + e.getMessage());
         }
     }
 
-    private <T extends AutoCloseable> T keep(T each) {
-        open.add(each);
+    private Servers start(Tier tier, Deployment deployment) {
+        Servers servers = tier.start(deployment);
+        running.add(servers);
+        requireOpen();
+        serverVersions.add(servers.version());
+        return servers;
+    }
+
+    private Crew launch(Peer peer, int processes, Servers servers, Deployment deployment) throws IOException {
+        Crew crew = new Crew(peer, processes, plan.jvm);
+        crews.add(crew);
+        requireOpen();
+        crew.connect(servers, deployment);
+        return crew;
+    }
+
+    private void requireOpen() {
         if (closed) {
-            end(each);
-            throw new IllegalStateException("closed");
+            endAll();
+            throw new IllegalStateException("the benchmark was interrupted");
         }
-        return each;
     }
 
-    private void end(AutoCloseable each) {
-        try {
-            each.close();
-        } catch (Exception e) {
-            progress.accept("could not end " + each + ": " + e);
+    private synchronized void endAll() {
+        crews.forEach(Crew::close);
+        crews.clear();
+        for (Servers servers : running) {
+            try {
+                servers.close();
+            } catch (RuntimeException e) {
+                progress.accept("could not stop " + servers + ": " + e);
+            }
         }
-        open.remove(each);
+        running.clear();
     }
 
     boolean isClosed() {
         return closed;
     }
 
-    /** Ends what it started. From any thread. */
+    /** Stops the processes and servers that it started. */
     @Override
     public void close() {
         closed = true;
-        open.forEach(this::end);
-    }
-
-    /** What happens beside the measuring of one peer. */
-    private static final class Watch {
-        private final Servers servers;
-        private final List<Servers> allServers;
-        private final List<Crew> crews;
-        private final long begin = System.nanoTime();
-        private final Duration ours;
-        private final long machine;
-        private final Servers.Counts before;
-
-        Watch(Servers servers, List<Servers> allServers, List<Crew> crews) {
-            this.servers = servers;
-            this.allServers = allServers;
-            this.crews = crews;
-            before = servers.counts();
-            machine = machineTicks();
-            ours = ours();
-        }
-
-        Sample sample(Map<Measure, Double> values, Scenario scenario) {
-            Servers.Counts after = servers.counts();
-            double seconds = (System.nanoTime() - begin) / 1e9;
-            double busy =
-                    (machineTicks() - machine) / 100.0 - ours().minus(ours).toNanos() / 1e9;
-            values.put(Measure.OTHERS, Math.max(0, busy / seconds));
-            Servers.Counts counts = after.since(before);
-            boolean idle = scenario == Scenario.IDLE;
-            double unit = idle ? seconds : values.getOrDefault(Measure.COUNT, 0.0);
-            values.put(idle ? Measure.REQUEST_RATE : Measure.REQUESTS, counts.reads() / unit);
-            values.put(idle ? Measure.SCRIPT_RATE : Measure.SCRIPTS, counts.scripts() / unit);
-            values.put(Measure.SERVER_CPU, counts.cpuSeconds() * 1e6 / unit);
-            if (idle) {
-                values.put(Measure.COMMAND_RATE, counts.commands() / unit);
-            }
-            Map<String, Double> commands = new TreeMap<>();
-            counts.calls().forEach((name, count) -> commands.put(name, count / unit));
-            return new Sample(values, commands);
-        }
-
-        private Duration ours() {
-            Duration sum = ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO);
-            for (Servers each : allServers) {
-                sum = sum.plus(each.cpu());
-            }
-            for (Crew each : crews) {
-                sum = sum.plus(each.cpu());
-            }
-            return sum;
-        }
-
-        /** Hundredths of a second that the processors of this machine were busy; 0 where that cannot be read. */
-        private static long machineTicks() {
-            try {
-                String[] words =
-                        Files.readAllLines(Path.of("/proc/stat")).get(0).split(" +", -1);
-                // user, nice, system, (idle, iowait,) irq, softirq, steal
-                long sum = 0;
-                for (int i : new int[] {1, 2, 3, 6, 7, 8}) {
-                    sum += Long.parseLong(words[i]);
-                }
-                return sum;
-            } catch (IOException e) {
-                return 0;
-            }
-        }
+        endAll();
     }
 }

@@ -18,11 +18,16 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
 
-/** The processes in which one peer is measured in one scenario. Not for several threads, but for {@link #close}. */
+/** The processes in which one peer is measured. For one thread, except {@link #close}. */
 final class Crew implements AutoCloseable {
-    /** The same for all: a small heap, and a collector without threads that work beside the measured ones. */
-    private static final List<String> JVM = List.of("-Xms256m", "-Xmx256m", "-XX:+UseSerialGC");
+    /**
+     * The same for all peers. The serial collector has no threads that compete with the measured ones. It must compact
+     * fully, or the live heap would include garbage.
+     */
+    private static final List<String> JVM =
+            List.of("-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0");
 
     /** Long, for machines that are busy with more than this. */
     private static final Duration LIMIT = Duration.ofMinutes(5);
@@ -34,24 +39,19 @@ final class Crew implements AutoCloseable {
     });
 
     final Peer peer;
-    final Scenario scenario;
-    final Servers servers;
     private final List<Member> members = new ArrayList<>();
 
     private record Member(Process process, BufferedReader out, Writer in) {}
 
-    /** Starts them, and does not wait: {@link #await} does. */
-    Crew(Peer peer, Scenario scenario, Servers servers, List<String> jvm) throws IOException {
+    /** Starts the processes without waiting for them. */
+    Crew(Peer peer, int processes, List<String> jvm) throws IOException {
         this.peer = peer;
-        this.scenario = scenario;
-        this.servers = servers;
         List<String> command = new ArrayList<>();
         command.add(System.getProperty("java.home") + File.separator + "bin" + File.separator + "java");
         command.addAll(JVM);
         command.addAll(jvm);
         command.addAll(List.of("-cp", System.getProperty("java.class.path"), Worker.class.getName(), peer.name()));
-        servers.ports().forEach(port -> command.add(String.valueOf(port)));
-        for (int i = 0; i < scenario.processes; i++) {
+        for (int i = 0; i < processes; i++) {
             Process process =
                     new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
             members.add(new Member(
@@ -61,20 +61,26 @@ final class Crew implements AutoCloseable {
         }
     }
 
-    /** Until all are connected. */
-    void await() throws IOException {
+    /** Opens a new client in each process. Earlier clients stay connected and idle. */
+    void connect(Servers servers, Deployment deployment) throws IOException {
         long before = System.nanoTime();
+        for (Member member : members) {
+            tell(
+                    member,
+                    "connect " + deployment + " "
+                            + servers.ports().stream().map(String::valueOf).collect(Collectors.joining(" ")));
+        }
         for (Member member : members) {
             // Holds of several processes can be compared only if their clocks can.
             long itsClock = Long.parseLong(answer(member, Duration.ZERO).get(0));
             if (members.size() > 1 && Math.abs(itsClock - before) > LIMIT.toNanos()) {
-                throw new IOException("the monotonic clock of another process here is another one");
+                throw new IOException("the processes do not share one monotonic clock");
             }
         }
     }
 
     /** Opens the locks. */
-    void ready(String name) throws IOException {
+    void ready(Scenario scenario, String name) throws IOException {
         for (Member member : members) {
             tell(member, "ready " + scenario.name() + " " + name);
         }
@@ -83,11 +89,20 @@ final class Crew implements AutoCloseable {
         }
     }
 
-    /** Does it. */
+    /** Runs the round that {@link #ready} prepared. */
     Map<Measure, Double> go(Duration duration) throws IOException {
         long start = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(20);
+        return ask("go " + duration.toNanos() + " " + start, start, duration);
+    }
+
+    /** Ends the round, and returns what is known only then. */
+    Map<Measure, Double> finish() throws IOException {
+        return ask("finish", 0, Duration.ZERO);
+    }
+
+    private Map<Measure, Double> ask(String command, long start, Duration duration) throws IOException {
         for (Member member : members) {
-            tell(member, "go " + duration.toNanos() + " " + start);
+            tell(member, command);
         }
         Map<Measure, Double> results = new EnumMap<>(Measure.class);
         Holds holds = new Holds(members.size());
@@ -101,7 +116,7 @@ final class Crew implements AutoCloseable {
                 }
             }
         }
-        if (scenario == Scenario.HAND_OFF) {
+        if (!holds.isEmpty()) {
             holds.into(results, start, duration.toNanos());
         }
         return results;
@@ -141,7 +156,7 @@ final class Crew implements AutoCloseable {
         }
         end.cancel(false);
         if (late.get()) {
-            throw new IOException("no answer of its process within " + limit.toSeconds() + " s");
+            throw new IOException("its process did not respond within " + limit.toSeconds() + " s");
         }
         if (line == null) {
             throw new IOException("its process ended, " + exit(member.process));
@@ -155,10 +170,12 @@ final class Crew implements AutoCloseable {
 
     private static String exit(Process process) {
         try {
-            return process.waitFor(10, TimeUnit.SECONDS) ? "with status " + process.exitValue() : "or so it seems";
+            return process.waitFor(10, TimeUnit.SECONDS)
+                    ? "with status " + process.exitValue()
+                    : "with an unknown status";
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return "or so it seems";
+            return "with an unknown status";
         }
     }
 

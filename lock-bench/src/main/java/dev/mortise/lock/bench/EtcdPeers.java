@@ -14,7 +14,6 @@ import io.etcd.jetcd.options.DeleteOption;
 import io.etcd.jetcd.options.PutOption;
 import io.grpc.stub.StreamObserver;
 import java.nio.charset.StandardCharsets;
-import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 
@@ -24,11 +23,15 @@ final class EtcdPeers {
 
     private EtcdPeers() {}
 
-    private static Client connect(List<Integer> ports) {
-        return Client.builder().endpoints("http://127.0.0.1:" + ports.get(0)).build();
+    static Client connect(Target target) {
+        return Client.builder()
+                .endpoints(target.ports().stream()
+                        .map(port -> "http://127.0.0.1:" + port)
+                        .toArray(String[]::new))
+                .build();
     }
 
-    private static ByteSequence bytes(String text) {
+    static ByteSequence bytes(String text) {
         return ByteSequence.from(text, StandardCharsets.UTF_8);
     }
 
@@ -50,8 +53,8 @@ final class EtcdPeers {
         });
     }
 
-    static Session pair(List<Integer> ports) throws Exception {
-        Client client = connect(ports);
+    static Session pair(Target target) throws Exception {
+        Client client = connect(target);
         KV kv = client.getKVClient();
         long lease = grant(client.getLeaseClient());
         renew(client.getLeaseClient(), lease);
@@ -80,16 +83,15 @@ final class EtcdPeers {
                         .commit()
                         .get()
                         .isSucceeded()) {
-                    throw new IllegalStateException(
-                            "it was not held any more: the lease ended in the middle of the run");
+                    throw new IllegalStateException("the lease expired during the run");
                 }
             }
         };
     }
 
     /** As its documents do it: the lock lives as long as its lease, so each has one. */
-    static Session lock(List<Integer> ports) {
-        Client client = connect(ports);
+    static Session lock(Target target) {
+        Client client = connect(target);
         Lease leases = client.getLeaseClient();
         Lock locks = client.getLockClient();
         return new Libraries.Renewable() {
@@ -120,14 +122,19 @@ final class EtcdPeers {
                         locks.unlock(key).get();
                         leases.revoke(lease).get();
                     }
+
+                    @Override
+                    public boolean verify() throws Exception {
+                        return client.getKVClient().get(key).get().getCount() == 1;
+                    }
                 };
             }
         };
     }
 
     /** A lease for each thread, and not for all: for one name and one lease, etcd's lock is the same lock. */
-    static Session lockWithLeaseKept(List<Integer> ports) {
-        Client client = connect(ports);
+    static Session lockWithLeaseKept(Target target) {
+        Client client = connect(target);
         Lease leases = client.getLeaseClient();
         Lock locks = client.getLockClient();
         return name -> new Door() {

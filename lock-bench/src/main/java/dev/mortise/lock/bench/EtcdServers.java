@@ -1,5 +1,6 @@
 package dev.mortise.lock.bench;
 
+import dev.mortise.lock.etcd.EtcdCluster;
 import dev.mortise.lock.etcd.EtcdServer;
 import java.time.Duration;
 import java.util.List;
@@ -8,53 +9,66 @@ import java.util.TreeMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** One etcd, with elections as they are by default: every change is on the disk before it is answered. */
+/** One etcd, or a cluster of three, with the default election timeout. Each change is on disk before its response. */
 final class EtcdServers implements Servers {
-    /** Those of a stream count too. */
+    /** Includes the messages of streams. */
     private static final Pattern MESSAGES =
             Pattern.compile("(?m)^grpc_server_msg_received_total\\{grpc_method=\"(\\w+)\".*\\} (\\S+)");
 
-    private static final Pattern CPU = Pattern.compile("(?m)^process_cpu_seconds_total (\\S+)");
-    private static final Pattern VERSION =
-            Pattern.compile("(?m)^etcd_server_version\\{server_version=\"([^\"]+)\"\\} 1");
+    private static final String[] SETTINGS = EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new);
 
-    private final EtcdServer server = new EtcdServer(EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new));
+    private final List<EtcdServer> members;
+
+    EtcdServers(Deployment deployment) {
+        members =
+                deployment == Deployment.LOOPBACK ? List.of(new EtcdServer(SETTINGS)) : EtcdCluster.direct(3, SETTINGS);
+    }
 
     @Override
     public List<Integer> ports() {
-        return List.of(server.port());
+        return members.stream().map(EtcdServer::port).toList();
+    }
+
+    @Override
+    public List<Integer> remotePorts() {
+        return members.stream()
+                .filter(member -> !member.isLeader())
+                .limit(1)
+                .map(EtcdServer::port)
+                .toList();
+    }
+
+    @Override
+    public void restart(int member) {
+        members.get(member).stop();
+        members.get(member).start();
     }
 
     @Override
     public String version() {
-        Matcher version = VERSION.matcher(server.metrics());
-        return "etcd " + (version.find() ? version.group(1) : "of an unknown version");
+        return "etcd " + members.get(0).version();
     }
 
     @Override
     public Counts counts() {
-        String metrics = server.metrics();
         Map<String, Long> calls = new TreeMap<>();
-        Matcher messages = MESSAGES.matcher(metrics);
-        while (messages.find()) {
-            calls.merge(messages.group(1), (long) Double.parseDouble(messages.group(2)), Long::sum);
+        for (EtcdServer member : members) {
+            Matcher messages = MESSAGES.matcher(member.metrics());
+            while (messages.find()) {
+                calls.merge(messages.group(1), (long) Double.parseDouble(messages.group(2)), Long::sum);
+            }
         }
-        Matcher cpu = CPU.matcher(metrics);
-        // What is asked for them is no message.
         return new Counts(
-                calls,
-                calls.values().stream().mapToLong(Long::longValue).sum(),
-                0,
-                cpu.find() ? Double.parseDouble(cpu.group(1)) : 0);
+                calls, calls.values().stream().mapToLong(Long::longValue).sum(), 0, cpu().toNanos() / 1e9);
     }
 
     @Override
     public Duration cpu() {
-        return Servers.cpu(List.of(server.pid()));
+        return Servers.cpu(members.stream().map(EtcdServer::pid).toList());
     }
 
     @Override
     public void close() {
-        server.close();
+        members.forEach(EtcdServer::close);
     }
 }

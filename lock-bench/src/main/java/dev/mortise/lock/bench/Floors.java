@@ -34,9 +34,9 @@ final class Floors {
 
     private Floors() {}
 
-    static Session pair(List<Integer> ports) {
+    static Session pair(Target target) {
         return name -> new Door() {
-            private final Jedis jedis = connect(ports.get(0));
+            private final Jedis jedis = connect(target.port());
             private final String acquire = jedis.scriptLoad(ACQUIRE);
             private final String release = jedis.scriptLoad(RELEASE);
             private final String owner = UUID.randomUUID().toString();
@@ -63,9 +63,9 @@ final class Floors {
         };
     }
 
-    static Session list(List<Integer> ports) {
+    static Session list(Target target) {
         return name -> new Door() {
-            private final Jedis jedis = connect(ports.get(0));
+            private final Jedis jedis = connect(target.port());
 
             {
                 if (jedis.set("seed:" + name, "", new SetParams().nx()) != null) {
@@ -76,7 +76,7 @@ final class Floors {
             @Override
             public void acquire() {
                 if (jedis.blpop(100, name) == null) {
-                    throw new IllegalStateException("nobody gave it back");
+                    throw new IllegalStateException("no release within 100 s");
                 }
             }
 
@@ -98,9 +98,9 @@ final class Floors {
         return jedis;
     }
 
-    static Session scatter(List<Integer> ports) {
+    static Session scatter(Target target) {
         return name -> new Door() {
-            private final List<Node> nodes = connectAll(ports);
+            private final List<Node> nodes = connectAll(target.ports());
             private final String owner = UUID.randomUUID().toString();
             private final byte[] acquire = request("SET", name, owner, "NX", "PX", LEASE_MILLIS);
             private final byte[] release = request("EVALSHA", nodes.get(0).load(nodes, RELEASE), "1", name, owner);
@@ -138,17 +138,22 @@ final class Floors {
         };
     }
 
-    /** A node of one session, with the number of the transaction that made it, which is what a token is made of. */
-    static Session node(int port) throws IOException, InterruptedException {
+    static ZooKeeper zooKeeper(Target target) throws IOException, InterruptedException {
         CountDownLatch connected = new CountDownLatch(1);
-        ZooKeeper client = new ZooKeeper("127.0.0.1:" + port, Integer.parseInt(LEASE_MILLIS), event -> {
+        ZooKeeper client = new ZooKeeper(target.hosts(), Integer.parseInt(LEASE_MILLIS), event -> {
             if (event.getState() == KeeperState.SyncConnected) {
                 connected.countDown();
             }
         });
         if (!connected.await(60, TimeUnit.SECONDS)) {
-            throw new IOException("no connection to 127.0.0.1:" + port);
+            throw new IOException("no connection to " + target.hosts());
         }
+        return client;
+    }
+
+    /** An ephemeral node, with the id of the transaction that created it, from which a token is derived. */
+    static Session node(Target target) throws IOException, InterruptedException {
+        ZooKeeper client = zooKeeper(target);
         return name -> new Door() {
             private final String path = "/bare-" + name;
             private final Stat stat = new Stat();
@@ -170,7 +175,7 @@ final class Floors {
 
     private static void requireReleased(boolean released) {
         if (!released) {
-            throw new IllegalStateException("it was not held any more: the lease ended in the middle of the run");
+            throw new IllegalStateException("the lease expired during the run");
         }
     }
 

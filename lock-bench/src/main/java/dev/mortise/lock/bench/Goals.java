@@ -7,6 +7,8 @@ import static dev.mortise.lock.bench.Scenario.*;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
+import java.util.function.DoublePredicate;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.DoubleStream;
 
@@ -26,7 +28,15 @@ final class Goals {
     }
 
     /** @param peers whose numbers it takes, of this scenario */
-    record Goal(String text, Scenario scenario, List<Peer> peers, String measured, Outcome outcome) {}
+    record Goal(
+            String text, Scenario scenario, List<Peer> peers, String measured, double value, DoublePredicate target) {
+        Outcome outcome() {
+            return Double.isNaN(value) ? Outcome.NOT_MEASURED : target.test(value) ? Outcome.MET : Outcome.NOT_MET;
+        }
+    }
+
+    /** A cost "does not grow" if ten times the size raises it by no more than the noise between runs. */
+    private static final double NOISE = 1.25;
 
     private final Results results;
     private final List<Goal> goals = new ArrayList<>();
@@ -68,7 +78,7 @@ final class Goals {
                         "lock-redlock (c): at most 10 commands a node for an acquisition",
                         ONE_NAME,
                         MORTISE_REDLOCK,
-                        round -> round.get(SCRIPTS) / Tier.REDLOCK.servers)
+                        round -> round.get(SCRIPTS) / Tier.REDLOCK_SERVERS)
                 .atMost(10);
         all.value("lock-redlock (e): at most 20 client threads", IDLE, MORTISE_REDLOCK, round -> round.get(THREADS))
                 .atMost(20);
@@ -142,7 +152,51 @@ final class Goals {
                 MORTISE_TABLE_MARIADB,
                 SHEDLOCK_MARIADB,
                 SPRING_MARIADB);
+        Peer.all(Peer.Kind.MORTISE).forEach(all::atScale);
         return all.goals;
+    }
+
+    /** The same for every backend. */
+    private void atScale(Peer ours) {
+        String who = ours.title.replace("Mortise ", "").replace(", ", ", " + ours.tier().title + ", ") + " ";
+        for (Scenario remote : List.of(REMOTE_ALONE, REMOTE_HAND_OFF)) {
+            String where = who + "(" + remote.letter + "): ";
+            ratio(
+                            where + "at least 0.9 of the floor's speed",
+                            remote,
+                            P50,
+                            Objects.requireNonNull(ours.floor(remote)),
+                            ours)
+                    .atLeast(0.9);
+            List<Peer> peers = new ArrayList<>(ours.rivals(remote));
+            peers.add(ours);
+            new Measured(
+                            where + "faster than every peer",
+                            remote,
+                            peers,
+                            results.speedUpsOverClosestRival(remote, P50, ours))
+                    .atLeast(1);
+        }
+        for (Scenario held : List.of(IDLE, MANY_HELD)) {
+            String where = who + "(" + held.letter + "): ";
+            value(where + "no lock lost", held, ours, round -> round.get(LOST)).atMost(0);
+            value(where + "at most 2 KB of heap per lock", held, ours, round -> round.get(HEAP))
+                    .atMost(2048);
+        }
+        growth(who + "(h): time per lock does not grow from (e)", IDLE, MANY_HELD, ACQUIRE_TIME, ours);
+        growth(who + "(h): heap per lock does not grow from (e)", IDLE, MANY_HELD, HEAP, ours);
+        growth(who + "(j): requests per hand-off do not grow from (i)", FEW_WAITERS, MANY_WAITERS, REQUESTS, ours);
+        if (ours.takesPart(RESTART)) {
+            value(who + "(k): no lock lost", RESTART, ours, round -> round.get(LOST))
+                    .atMost(0);
+            value(who + "(k): no failed wait", RESTART, ours, round -> round.get(FAILED_WAITS))
+                    .atMost(0);
+        }
+    }
+
+    private void growth(String text, Scenario small, Scenario large, Measure measure, Peer peer) {
+        value(text, large, peer, round -> round.get(measure) / results.median(small, measure, peer))
+                .atMost(NOISE);
     }
 
     /** The same for each database that has both strategies. */
@@ -190,53 +244,35 @@ final class Goals {
                 .atMost(10);
     }
 
-    /** What a goal is about, each round of it. */
+    /** What a goal is about, in each round. */
     private final class Measured {
         private final String text;
         private final Scenario scenario;
         private final List<Peer> peers;
         private final double[] values;
-        private final String more;
 
-        Measured(String text, Scenario scenario, List<Peer> peers, double[] values, String more) {
+        Measured(String text, Scenario scenario, List<Peer> peers, double[] values) {
             this.text = text;
             this.scenario = scenario;
             this.peers = peers;
             this.values = values;
-            this.more = more;
         }
 
         void atLeast(double limit) {
-            add(Results.median(values) >= limit);
+            add(value -> value >= limit);
         }
 
         void atMost(double limit) {
-            add(Results.median(values) <= limit);
+            add(value -> value <= limit);
         }
 
-        private void add(boolean met) {
-            if (values.length == 0) {
-                goals.add(new Goal(text, scenario, peers, "", Outcome.NOT_MEASURED));
-                return;
-            }
-            String measured = number(Results.median(values));
-            if (values.length > 1) {
-                measured += " (" + number(DoubleStream.of(values).min().orElseThrow()) + " to "
-                        + number(DoubleStream.of(values).max().orElseThrow()) + more + ")";
-            }
-            goals.add(new Goal(text, scenario, peers, measured, met ? Outcome.MET : Outcome.NOT_MET));
+        private void add(DoublePredicate target) {
+            goals.add(new Goal(text, scenario, peers, spread(values), Results.median(values), target));
         }
     }
 
-    /** On a busy machine the best rounds of both tell more than most rounds, so they are told too. */
     private Measured ratio(String text, Scenario scenario, Measure measure, Peer first, Peer second) {
-        double best = results.best(scenario, measure, first) / results.best(scenario, measure, second);
-        return new Measured(
-                text,
-                scenario,
-                List.of(first, second),
-                results.ratios(scenario, measure, first, second),
-                Double.isFinite(best) ? "; the best by the best: " + number(best) : "");
+        return new Measured(text, scenario, List.of(first, second), results.ratios(scenario, measure, first, second));
     }
 
     private Measured value(String text, Scenario scenario, Peer peer, ToDoubleFunction<Sample> value) {
@@ -247,8 +283,17 @@ final class Goals {
                 results.rounds(scenario, peer).stream()
                         .mapToDouble(value)
                         .filter(Double::isFinite)
-                        .toArray(),
-                "");
+                        .toArray());
+    }
+
+    /** The median, and the range if there are several values. */
+    static String spread(double[] values) {
+        if (values.length < 2) {
+            return values.length == 0 ? "" : number(values[0]);
+        }
+        return number(Results.median(values)) + " ("
+                + number(DoubleStream.of(values).min().orElseThrow()) + " to "
+                + number(DoubleStream.of(values).max().orElseThrow()) + ")";
     }
 
     private static String number(double value) {

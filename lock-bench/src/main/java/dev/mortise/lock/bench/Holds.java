@@ -23,6 +23,10 @@ final class Holds {
         holds.add(hold);
     }
 
+    boolean isEmpty() {
+        return holds.isEmpty();
+    }
+
     void into(Map<Measure, Double> results, long start, long nanos) {
         List<Hold> sorted = new ArrayList<>(holds);
         sorted.sort(Comparator.comparingLong(Hold::begin));

@@ -208,31 +208,31 @@ final class JdbcPeers {
 
     private static void require(boolean held) {
         if (!held) {
-            throw new IllegalStateException("it was not held any more");
+            throw new IllegalStateException("the lock was lost during the run");
         }
     }
 
-    private static HikariDataSource pool(String url) {
+    private static HikariDataSource pool(String url, boolean lean) {
         HikariDataSource pool = new HikariDataSource();
         pool.setJdbcUrl(url);
-        pool.setMaximumPoolSize(POOL);
+        pool.setMaximumPoolSize(lean ? 1 : POOL);
         return pool;
     }
 
-    static Session shedLock(String url) {
+    static Session shedLock(String url, boolean lean) {
         return Libraries.shedLock(new JdbcTemplateLockProvider(JdbcTemplateLockProvider.Configuration.builder()
-                .withJdbcTemplate(new JdbcTemplate(pool(url)))
+                .withJdbcTemplate(new JdbcTemplate(pool(url, lean)))
                 .usingDbTime()
                 .build()));
     }
 
-    static Session spring(String url) {
-        HikariDataSource pool = pool(url);
+    static Session spring(String url, boolean lean) {
+        HikariDataSource pool = pool(url, lean);
         DefaultLockRepository repository = new DefaultLockRepository(pool);
         repository.setTransactionManager(new DataSourceTransactionManager(pool));
         repository.afterPropertiesSet();
         repository.afterSingletonsInstantiated();
         JdbcLockRegistry registry = new JdbcLockRegistry(repository);
-        return name -> Libraries.door(registry.obtain(name));
+        return name -> new Libraries.LockDoor(registry.obtain(name));
     }
 }

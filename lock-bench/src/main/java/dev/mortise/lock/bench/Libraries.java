@@ -4,9 +4,13 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.bench.Session.Door;
+import io.lettuce.core.resource.ClientResources;
+import io.netty.channel.EventLoopGroup;
+import io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.netty.channel.nio.NioIoHandler;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -25,6 +29,7 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessLock;
 import org.apache.curator.retry.ExponentialBackoffRetry;
+import org.apache.zookeeper.data.Stat;
 import org.jspecify.annotations.Nullable;
 import org.redisson.Redisson;
 import org.redisson.RedissonRedLock;
@@ -32,8 +37,11 @@ import org.redisson.api.RFencedLock;
 import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
+import org.redisson.config.SingleServerConfig;
 import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
+import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.integration.redis.util.RedisLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry.RedisLockType;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
@@ -57,6 +65,11 @@ final class Libraries {
         }
     }
 
+    static Session mortiseRedlock(Target target) {
+        Duration lease = target.deployment() == Deployment.CLUSTER ? Tier.REDLOCK_LEASE_FOR_RESTARTS : LEASE;
+        return mortise("redlock://" + target.hosts(), Map.of("lease", lease.toSeconds() + "s"));
+    }
+
     static Session mortise(String uri) {
         return mortise(uri, Map.of());
     }
@@ -73,57 +86,90 @@ final class Libraries {
 
             @Override
             public void release() {
-                Objects.requireNonNull(lease).close();
+                // Unlike close(), this reports a failure, as the peers do.
+                if (!Objects.requireNonNull(lease).release()) {
+                    throw new IllegalStateException("the lock was lost before its release");
+                }
+            }
+
+            @Override
+            public boolean verify() {
+                return Objects.requireNonNull(lease).isHeld() && lease.release();
             }
         };
     }
 
-    private static RedissonClient redisson(int port) {
+    /** The event loops of lean clients. */
+    private static final class Shared {
+        static final EventLoopGroup REDISSON = new MultiThreadIoEventLoopGroup(4, NioIoHandler.newFactory());
+        static final ClientResources LETTUCE = ClientResources.create();
+    }
+
+    private static RedissonClient redisson(int port, boolean lean) {
         Config config = new Config();
-        config.useSingleServer().setAddress("redis://127.0.0.1:" + port);
+        SingleServerConfig server = config.useSingleServer().setAddress("redis://127.0.0.1:" + port);
+        if (lean) {
+            config.setEventLoopGroup(Shared.REDISSON);
+            server.setConnectionMinimumIdleSize(1);
+        }
         return Redisson.create(config);
     }
 
-    static Session redisson(List<Integer> ports, boolean fenced) {
-        RedissonClient client = redisson(ports.get(0));
-        if (!fenced) {
-            return name -> door(client.getLock(name));
-        }
-        return name -> new Door() {
-            private final RFencedLock lock = client.getFencedLock(name);
+    static Session redisson(Target target, boolean fenced) {
+        RedissonClient client = redisson(target.port(), target.lean());
+        return name -> {
+            RLock lock = fenced ? client.getFencedLock(name) : client.getLock(name);
+            return new LockDoor(lock) {
+                @Override
+                public void acquire() {
+                    if (fenced) {
+                        Objects.requireNonNull(((RFencedLock) lock).lockAndGetToken());
+                    } else {
+                        super.acquire();
+                    }
+                }
 
-            @Override
-            public void acquire() {
-                Objects.requireNonNull(lock.lockAndGetToken());
-            }
-
-            @Override
-            public void release() {
-                lock.unlock();
-            }
+                @Override
+                public boolean verify() {
+                    return lock.isLocked();
+                }
+            };
         };
     }
 
     @SuppressWarnings("deprecation") // Redisson advises against it, and has no other Redlock.
-    static Session redLock(List<Integer> ports) {
-        List<RedissonClient> clients = new ArrayList<>();
-        for (int port : ports) {
-            clients.add(redisson(port));
-        }
-        return name -> door(new RedissonRedLock(
-                clients.stream().map(client -> client.getLock(name)).toArray(RLock[]::new)));
+    static Session redLock(Target target) {
+        List<RedissonClient> clients = target.ports().stream()
+                .map(port -> redisson(port, target.lean()))
+                .toList();
+        return name -> {
+            RLock[] locks = clients.stream().map(client -> client.getLock(name)).toArray(RLock[]::new);
+            return new LockDoor(new RedissonRedLock(locks)) {
+                @Override
+                public boolean verify() {
+                    return 2 * Arrays.stream(locks).filter(RLock::isLocked).count() > locks.length;
+                }
+            };
+        };
     }
 
-    private static LettuceConnectionFactory lettuce(int port) {
+    private static LettuceConnectionFactory lettuce(Target target) {
+        LettuceClientConfiguration client = target.lean()
+                ? LettuceClientConfiguration.builder()
+                        .clientResources(Shared.LETTUCE)
+                        .build()
+                : LettuceClientConfiguration.defaultConfiguration();
         LettuceConnectionFactory lettuce =
-                new LettuceConnectionFactory(new RedisStandaloneConfiguration("127.0.0.1", port));
+                new LettuceConnectionFactory(new RedisStandaloneConfiguration("127.0.0.1", target.port()), client);
         lettuce.afterPropertiesSet();
         lettuce.start();
         return lettuce;
     }
 
-    static Session spring(int port) {
-        RedisLockRegistry registry = new RedisLockRegistry(lettuce(port), "bench", LEASE);
+    static Session spring(Target target) {
+        LettuceConnectionFactory lettuce = lettuce(target);
+        StringRedisTemplate redis = new StringRedisTemplate(lettuce);
+        RedisLockRegistry registry = new RedisLockRegistry(lettuce, "bench", LEASE);
         registry.setRedisLockType(RedisLockType.PUB_SUB_LOCK);
         return new Renewable() {
             @Override
@@ -135,13 +181,18 @@ final class Libraries {
 
             @Override
             public Door door(String name) {
-                return Libraries.door(registry.obtain(name));
+                return new LockDoor(registry.obtain(name)) {
+                    @Override
+                    public boolean verify() {
+                        return redis.hasKey("bench:" + name);
+                    }
+                };
             }
         };
     }
 
-    static Session shedLock(int port) {
-        return shedLock(new RedisLockProvider(lettuce(port)));
+    static Session shedLock(Target target) {
+        return shedLock(new RedisLockProvider(lettuce(target)));
     }
 
     static Session shedLock(ExtensibleLockProvider provider) {
@@ -177,14 +228,20 @@ final class Libraries {
                     public void release() {
                         Objects.requireNonNull(lock).unlock();
                     }
+
+                    @Override
+                    public boolean verify() {
+                        return ask().isEmpty();
+                    }
                 };
             }
         };
     }
 
-    static Session curator(int port, BiFunction<CuratorFramework, String, InterProcessLock> recipe) {
+    /** @param queue the path below the lock's node whose children are its holder and waiters */
+    static Session curator(Target target, String queue, BiFunction<CuratorFramework, String, InterProcessLock> recipe) {
         CuratorFramework client =
-                CuratorFrameworkFactory.newClient("127.0.0.1:" + port, new ExponentialBackoffRetry(1000, 3));
+                CuratorFrameworkFactory.newClient(target.hosts(), new ExponentialBackoffRetry(1000, 3));
         client.start();
         return name -> new Door() {
             private final InterProcessLock lock = recipe.apply(client, "/bench/" + name);
@@ -198,6 +255,12 @@ final class Libraries {
             public void release() throws Exception {
                 lock.release();
             }
+
+            @Override
+            public boolean verify() throws Exception {
+                Stat node = client.checkExists().forPath("/bench/" + name + queue);
+                return node != null && node.getNumChildren() > 0;
+            }
         };
     }
 
@@ -206,18 +269,22 @@ final class Libraries {
         void renew();
     }
 
-    static Door door(Lock lock) {
-        return new Door() {
-            @Override
-            @SuppressWarnings("LockNotBeforeTry") // Released by another method.
-            public void acquire() {
-                lock.lock();
-            }
+    static class LockDoor implements Door {
+        private final Lock lock;
 
-            @Override
-            public void release() {
-                lock.unlock();
-            }
-        };
+        LockDoor(Lock lock) {
+            this.lock = lock;
+        }
+
+        @Override
+        @SuppressWarnings("LockNotBeforeTry") // Released by another method.
+        public void acquire() {
+            lock.lock();
+        }
+
+        @Override
+        public void release() {
+            lock.unlock();
+        }
     }
 }

@@ -1,9 +1,10 @@
 package dev.mortise.lock.bench;
 
-import static dev.mortise.lock.bench.Scenario.*;
+import static dev.mortise.lock.bench.Workload.*;
 
 import dev.mortise.lock.LockClient;
 import io.etcd.jetcd.Client;
+import java.util.Arrays;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
@@ -12,6 +13,7 @@ import net.javacrumbs.shedlock.core.LockProvider;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreMutex;
 import org.apache.zookeeper.ZooKeeper;
+import org.jspecify.annotations.Nullable;
 import org.redisson.api.RLock;
 import org.springframework.integration.jdbc.lock.JdbcLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry;
@@ -22,230 +24,244 @@ enum Peer {
     BARE_PAIR(
             Kind.FLOOR,
             "bare: two scripts, Jedis",
-            "SET NX PX and INCR in one script, compare and DEL in another, each thread on a connection of its own;"
-                    + " waits by asking every millisecond. Nothing is renewed.",
+            "SET NX PX and INCR in one script, compare and DEL in another. One connection per thread. A waiter polls"
+                    + " every millisecond. No renewal.",
             Jedis.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
+            except(HOLD, QUEUE, RESTART),
             Floors::pair),
     BARE_LIST(
             Kind.FLOOR,
             "bare: LPUSH and BLPOP, Jedis",
-            "An element of a list goes from hand to hand: the limit of waking a waiter. No lease, no lock.",
+            "Clients pass one list element on, which is the fastest way to wake a waiter. No lease.",
             Jedis.class,
-            EnumSet.of(ONE_NAME, HAND_OFF),
+            EnumSet.of(ONE_NAME, HAND_OFF, TURNS),
             Floors::list),
     MORTISE_REDIS(
             Kind.MORTISE,
             "Mortise lock-redis",
-            "LockClient.connect(\"redis://host:port\"), default settings.",
+            "Default settings.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise("redis://127.0.0.1:" + ports.get(0))),
+            except(RESTART),
+            target -> Libraries.mortise("redis://" + target.hosts())),
     RLOCK(
             Kind.PEER,
             "Redisson RLock",
-            "lock(), which is renewed.",
+            "lock(), with renewal. No token.",
             RLock.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.redisson(ports, false)),
+            except(RESTART),
+            target -> Libraries.redisson(target, false)),
     FENCED_LOCK(
             Kind.PEER,
             "Redisson RFencedLock",
-            "lockAndGetToken(), which is renewed.",
+            "lockAndGetToken(), with renewal.",
             RLock.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.redisson(ports, true)),
+            except(RESTART),
+            target -> Libraries.redisson(target, true)),
     SPRING(
             Kind.PEER,
             "Spring Integration, pub/sub",
-            "RedisLockRegistry over Lettuce, PUB_SUB_LOCK. No token. Renewal, which is off by default and costs, only in (e).",
+            "RedisLockRegistry over Lettuce, PUB_SUB_LOCK. No token. Renewed only where locks are held for long.",
             RedisLockRegistry.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.spring(ports.get(0))),
+            except(RESTART),
+            Libraries::spring),
     SHEDLOCK(
             Kind.PEER,
             "ShedLock, polled",
-            "RedisLockProvider over Lettuce. It cannot wait: asked every 5 ms. No token. KeepAliveLockProvider only in (e).",
+            "RedisLockProvider over Lettuce. It cannot wait, so it is polled every 5 ms. No token. Renewed only where"
+                    + " locks are held for long.",
             LockProvider.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.shedLock(ports.get(0))),
+            except(RESTART),
+            Libraries::shedLock),
 
     BARE_SCATTER(
             Kind.FLOOR,
             "bare: five sockets",
-            "SET NX PX to all five before any reply is read, then the same with compare and DEL; a majority is a lock."
-                    + " Waits by asking after 1 to 5 ms. No token, nothing is renewed.",
+            "SET NX PX to all five servers before any response is read, then compare and DEL likewise. A waiter"
+                    + " retries after 1 to 5 ms. No token, no renewal.",
             Jedis.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
+            except(HOLD, QUEUE, RESTART),
             Floors::scatter),
     MORTISE_REDLOCK(
             Kind.MORTISE,
             "Mortise lock-redlock",
-            "LockClient.connect(\"redlock://host:port,…\"), default settings.",
+            "Default settings, but a longest lease of 3 s for the rolling restart.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise(RedisServers.redlock(ports))),
+            EnumSet.allOf(Workload.class),
+            Libraries::mortiseRedlock),
     RED_LOCK(
             Kind.PEER,
             "Redisson RedissonRedLock",
-            "lock() over five clients, which is renewed. No token.",
+            "lock() over five clients, with renewal. No token.",
             RLock.class,
-            EnumSet.allOf(Scenario.class),
+            EnumSet.allOf(Workload.class),
             Libraries::redLock),
 
     BARE_TXNS(
             Kind.FLOOR,
             "bare: two transactions, jetcd",
-            "A key is created if it is not there, under one lease for all of a process, and deleted if it is the thread's own."
-                    + " No token.",
+            "One transaction creates a key on a shared lease, and one deletes it. No token.",
             Client.class,
             EnumSet.of(ALONE, DISTINCT),
             EtcdPeers::pair),
+    BARE_QUEUE_ETCD(
+            Kind.FLOOR,
+            "bare: delete and watch",
+            "A waiter puts a key and proceeds when a standing watch reports that the previous key is deleted. No lease.",
+            Client.class,
+            EnumSet.of(HAND_OFF, TURNS),
+            BareQueues::etcd),
     MORTISE_ETCD(
             Kind.MORTISE,
             "Mortise lock-etcd",
-            "LockClient.connect(\"etcd://host:port\"), default settings.",
+            "Default settings.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise("etcd://127.0.0.1:" + ports.get(0))),
+            EnumSet.allOf(Workload.class),
+            target -> Libraries.mortise("etcd://" + target.hosts())),
     JETCD_LOCK(
             Kind.PEER,
             "jetcd Lock, a lease each",
-            "grant(), lock(), unlock() and revoke(). keepAlive() only in (e).",
+            "grant(), lock(), unlock() and revoke(). keepAlive() only where locks are held for long.",
             Client.class,
-            EnumSet.allOf(Scenario.class),
+            EnumSet.allOf(Workload.class),
             EtcdPeers::lock),
     JETCD_LOCK_KEPT(
             Kind.PEER,
             "jetcd Lock, leases kept",
-            "lock() and unlock() with a lease that the thread keeps alive: whoever comes after a crash waits for its end, and a"
-                    + " lock that is lost takes all others of that lease with it.",
+            "lock() and unlock() with one lease per thread, which is kept alive.",
             Client.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
+            except(HOLD, RESTART),
             EtcdPeers::lockWithLeaseKept),
+
     BARE_NODE(
             Kind.FLOOR,
             "bare: create and delete",
-            "An ephemeral node is made and deleted, all threads on one session. Nobody can wait for it: no scenario with"
-                    + " one name for several.",
+            "An ephemeral node is created and deleted. All threads share one session.",
             ZooKeeper.class,
             EnumSet.of(ALONE, DISTINCT),
-            ports -> Floors.node(ports.get(0))),
+            Floors::node),
+    BARE_QUEUE_ZOOKEEPER(
+            Kind.FLOOR,
+            "bare: delete and watch",
+            "A waiter creates a sequential node and proceeds when the previous node is deleted, without a check.",
+            ZooKeeper.class,
+            EnumSet.of(HAND_OFF, TURNS),
+            BareQueues::zooKeeper),
     MORTISE_ZOOKEEPER(
             Kind.MORTISE,
             "Mortise lock-zookeeper",
-            "LockClient.connect(\"zookeeper://host:port\"), default settings.",
+            "Default settings.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise("zookeeper://127.0.0.1:" + ports.get(0))),
+            EnumSet.allOf(Workload.class),
+            target -> Libraries.mortise("zookeeper://" + target.hosts())),
     MUTEX(
             Kind.PEER,
             "Curator InterProcessMutex",
             "acquire() and release() over one CuratorFramework. No token.",
             InterProcessMutex.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.curator(ports.get(0), InterProcessMutex::new)),
+            EnumSet.allOf(Workload.class),
+            target -> Libraries.curator(target, "", InterProcessMutex::new)),
     SEMAPHORE_MUTEX(
             Kind.PEER,
             "Curator InterProcessSemaphoreMutex",
             "acquire() and release() over one CuratorFramework. No token.",
             InterProcessSemaphoreMutex.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.curator(ports.get(0), InterProcessSemaphoreMutex::new)),
+            EnumSet.allOf(Workload.class),
+            target -> Libraries.curator(target, "/leases", InterProcessSemaphoreMutex::new)),
+
     BARE_ADVISORY(
             Kind.FLOOR,
             "bare: advisory lock and token",
-            "pg_advisory_lock, which waits in the server, and an UPDATE that counts a token and commits; an UPDATE that does"
-                    + " not wait for the disk, and pg_advisory_unlock. Each thread on a connection of its own. No lease.",
+            "pg_advisory_lock and an UPDATE that increments a token; then an UPDATE that does not wait for the disk,"
+                    + " and pg_advisory_unlock. One connection per thread. No lease.",
             JdbcPeers.driver("org.postgresql.Driver"),
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> JdbcPeers.advisory(PostgresServers.url(ports))),
+            except(HOLD, QUEUE, RESTART),
+            target -> JdbcPeers.advisory(PostgresServers.url(target.ports()))),
     BARE_ROW(
             Kind.FLOOR,
             "bare: two statements on a row",
-            "An upsert that takes a row which is free or has ended, and counts a token; an UPDATE that frees it. Each thread on"
-                    + " a connection of its own. Who waits would have to ask again: no scenario with one name for several.",
+            "An upsert that takes a free or expired row and increments a token, and an UPDATE that frees it."
+                    + " One connection per thread.",
             JdbcPeers.driver("org.postgresql.Driver"),
             EnumSet.of(ALONE, DISTINCT),
-            ports -> JdbcPeers.row(PostgresServers.url(ports))),
+            target -> JdbcPeers.row(PostgresServers.url(target.ports()))),
     MORTISE_ADVISORY(
             Kind.MORTISE,
             "Mortise lock-jdbc, advisory",
-            "LockClient.connect(\"jdbc:postgresql://host:port/db\"), default settings. Not in (e): a lock is a connection"
-                    + " there, which is not for a thousand.",
+            "Default settings.",
             LockClient.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> Libraries.mortise(PostgresServers.database(ports), Map.of("user", "test"))),
+            except(RESTART),
+            target -> Libraries.mortise(PostgresServers.database(target.ports()), Map.of("user", "test"))),
     MORTISE_TABLE(
             Kind.MORTISE,
             "Mortise lock-jdbc, table",
-            "The same with the option strategy=table.",
+            "With the option strategy=table.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise(
-                    PostgresServers.database(ports), Map.of("user", "test", "strategy", "table", "schema", "rows"))),
+            except(RESTART),
+            target -> Libraries.mortise(
+                    PostgresServers.database(target.ports()),
+                    Map.of("user", "test", "strategy", "table", "schema", "rows"))),
     SHEDLOCK_POSTGRES(
             Kind.PEER,
             "ShedLock, polled",
-            "JdbcTemplateLockProvider with usingDbTime over HikariCP. It cannot wait: asked every 5 ms. No token."
-                    + " KeepAliveLockProvider only in (e).",
+            "JdbcTemplateLockProvider with usingDbTime, over HikariCP. It cannot wait, so it is polled every 5 ms."
+                    + " No token. Renewed only where locks are held for long.",
             LockProvider.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> JdbcPeers.shedLock(PostgresServers.url(ports))),
+            except(RESTART),
+            target -> JdbcPeers.shedLock(PostgresServers.url(target.ports()), target.lean())),
     SPRING_POSTGRES(
             Kind.PEER,
             "Spring Integration, polled",
-            "JdbcLockRegistry over HikariCP: asks every 100 ms. No token. Not in (e): it does not renew by itself.",
+            "JdbcLockRegistry over HikariCP, which polls every 100 ms. No token, and no automatic renewal.",
             JdbcLockRegistry.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> JdbcPeers.spring(PostgresServers.url(ports))),
+            except(HOLD, RESTART),
+            target -> JdbcPeers.spring(PostgresServers.url(target.ports()), target.lean())),
+
     BARE_GET_LOCK(
             Kind.FLOOR,
             "bare: GET_LOCK and token",
-            "GET_LOCK, which waits in the server, and an UPDATE that counts a token and commits; an UPDATE that clears the"
-                    + " row, and RELEASE_LOCK. Each thread on a connection of its own. No lease.",
+            "GET_LOCK and an upsert that increments a token; then an UPDATE and RELEASE_LOCK. One connection per"
+                    + " thread. No lease.",
             JdbcPeers.driver("org.mariadb.jdbc.Driver"),
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> JdbcPeers.getLock(MariaDbServers.url(ports))),
+            except(HOLD, QUEUE, RESTART),
+            target -> JdbcPeers.getLock(MariaDbServers.url(target.ports()))),
     BARE_ROW_MARIADB(
             Kind.FLOOR,
             "bare: two statements on a row",
-            "An upsert that takes a row which is free or has ended, and counts a token; an UPDATE that frees it. Each thread on"
-                    + " a connection of its own. Who waits would have to ask again: no scenario with one name for several.",
+            "An upsert that takes a free or expired row and increments a token, and an UPDATE that frees it."
+                    + " One connection per thread.",
             JdbcPeers.driver("org.mariadb.jdbc.Driver"),
             EnumSet.of(ALONE, DISTINCT),
-            ports -> JdbcPeers.mariaDbRow(MariaDbServers.url(ports))),
+            target -> JdbcPeers.mariaDbRow(MariaDbServers.url(target.ports()))),
     MORTISE_ADVISORY_MARIADB(
             Kind.MORTISE,
             "Mortise lock-jdbc, advisory",
-            "LockClient.connect(\"jdbc:mariadb://host:port/db\"), default settings. Not in (e): a lock is a connection"
-                    + " there, which is not for a thousand.",
+            "Default settings.",
             LockClient.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> Libraries.mortise(MariaDbServers.database(ports, "test"), Map.of("user", "test"))),
+            except(RESTART),
+            target -> Libraries.mortise(MariaDbServers.database(target.ports(), "test"), Map.of("user", "test"))),
     MORTISE_TABLE_MARIADB(
             Kind.MORTISE,
             "Mortise lock-jdbc, table",
-            "The same with the option strategy=table.",
+            "With the option strategy=table.",
             LockClient.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> Libraries.mortise(
-                    MariaDbServers.database(ports, "row_locks"), Map.of("user", "test", "strategy", "table"))),
+            except(RESTART),
+            target -> Libraries.mortise(
+                    MariaDbServers.database(target.ports(), "row_locks"), Map.of("user", "test", "strategy", "table"))),
     SHEDLOCK_MARIADB(
             Kind.PEER,
             "ShedLock, polled",
-            "JdbcTemplateLockProvider with usingDbTime over HikariCP. It cannot wait: asked every 5 ms. No token."
-                    + " KeepAliveLockProvider only in (e).",
+            "JdbcTemplateLockProvider with usingDbTime, over HikariCP. It cannot wait, so it is polled every 5 ms."
+                    + " No token. Renewed only where locks are held for long.",
             LockProvider.class,
-            EnumSet.allOf(Scenario.class),
-            ports -> JdbcPeers.shedLock(MariaDbServers.url(ports))),
+            except(RESTART),
+            target -> JdbcPeers.shedLock(MariaDbServers.url(target.ports()), target.lean())),
     SPRING_MARIADB(
             Kind.PEER,
             "Spring Integration, polled",
-            "JdbcLockRegistry over HikariCP: asks every 100 ms. No token. Not in (e): it does not renew by itself.",
+            "JdbcLockRegistry over HikariCP, which polls every 100 ms. No token, and no automatic renewal.",
             JdbcLockRegistry.class,
-            EnumSet.complementOf(EnumSet.of(IDLE)),
-            ports -> JdbcPeers.spring(MariaDbServers.url(ports)));
+            except(HOLD, RESTART),
+            target -> JdbcPeers.spring(MariaDbServers.url(target.ports()), target.lean()));
 
     /** How it is shown. */
     enum Kind {
@@ -255,7 +271,7 @@ enum Peer {
     }
 
     interface Opener {
-        Session open(List<Integer> ports) throws Exception;
+        Session open(Target target) throws Exception;
     }
 
     final Kind kind;
@@ -263,20 +279,54 @@ enum Peer {
     final String method;
 
     @SuppressWarnings("ImmutableEnumChecker") // A copy.
-    final Set<Scenario> scenarios;
+    private final Set<Workload> workloads;
 
     private final Class<?> library;
 
     @SuppressWarnings("ImmutableEnumChecker") // Has no state.
     private final Opener opener;
 
-    Peer(Kind kind, String title, String method, Class<?> library, Set<Scenario> scenarios, Opener opener) {
+    Peer(Kind kind, String title, String method, Class<?> library, Set<Workload> workloads, Opener opener) {
         this.kind = kind;
         this.title = title;
         this.method = method;
         this.library = library;
-        this.scenarios = Set.copyOf(scenarios);
+        this.workloads = Set.copyOf(workloads);
         this.opener = opener;
+    }
+
+    private static Set<Workload> except(Workload first, Workload... rest) {
+        return EnumSet.complementOf(EnumSet.of(first, rest));
+    }
+
+    boolean takesPart(Scenario scenario) {
+        // RedissonRedLock would need 1,000 Redisson clients in one process, which would be the bottleneck.
+        return workloads.contains(scenario.workload) && !(this == RED_LOCK && scenario == Scenario.MANY_WAITERS);
+    }
+
+    /** The floor that it is compared with; null if the scenario has none. */
+    @Nullable
+    Peer floor(Scenario scenario) {
+        // Over a network, the advisory floors' four round trips are no limit: Mortise sends the statements in pairs.
+        boolean row = this == MORTISE_TABLE || this == MORTISE_TABLE_MARIADB || scenario == Scenario.REMOTE_ALONE;
+        Peer uncontended = switch (tier()) {
+            case POSTGRES -> row ? BARE_ROW : BARE_ADVISORY;
+            case MARIADB -> row ? BARE_ROW_MARIADB : BARE_GET_LOCK;
+            default -> tier().floor;
+        };
+        Peer floor = scenario.workload == ALONE || scenario.workload == DISTINCT ? uncontended : tier().handOffFloor;
+        return floor.takesPart(scenario) ? floor : null;
+    }
+
+    /** The other libraries of its tier that take part. */
+    List<Peer> rivals(Scenario scenario) {
+        return all(Kind.PEER).stream()
+                .filter(peer -> peer.tier() == tier() && peer.takesPart(scenario))
+                .toList();
+    }
+
+    static List<Peer> all(Kind kind) {
+        return Arrays.stream(values()).filter(peer -> peer.kind == kind).toList();
     }
 
     /** The peers of a tier stand together, its floor first. */
@@ -288,8 +338,8 @@ enum Peer {
         return mine;
     }
 
-    Session open(List<Integer> ports) throws Exception {
-        return opener.open(ports);
+    Session open(Target target) throws Exception {
+        return opener.open(target);
     }
 
     /** The jar it came from, which has its version. */

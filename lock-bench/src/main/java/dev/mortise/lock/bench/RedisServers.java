@@ -1,30 +1,25 @@
 package dev.mortise.lock.bench;
 
 import dev.mortise.lock.redis.RedisServer;
-import dev.mortise.lock.redlock.RedlockLocks;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** Redis without persistence. */
+/** Independent Redis servers, which have persistence only where they are restarted. */
 final class RedisServers implements Servers {
     private final List<RedisServer> servers = new ArrayList<>();
 
-    RedisServers(int count) {
+    RedisServers(int count, Deployment deployment) {
         for (int i = 0; i < count; i++) {
-            servers.add(new RedisServer());
-        }
-        if (count > 1) {
-            // Else the first client of lock-redlock waits a longest lease, in which servers may not vote that are new.
-            List<String> unused = RedlockLocks.initialise(redlock(ports()), Map.of());
+            servers.add(new RedisServer("--appendonly", deployment == Deployment.CLUSTER ? "yes" : "no"));
         }
     }
 
-    static String redlock(List<Integer> ports) {
-        return "redlock://127.0.0.1:"
-                + String.join(",127.0.0.1:", ports.stream().map(String::valueOf).toList());
+    @Override
+    public void restart(int member) {
+        servers.get(member).restart();
     }
 
     @Override

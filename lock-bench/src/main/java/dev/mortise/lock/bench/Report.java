@@ -1,7 +1,6 @@
 package dev.mortise.lock.bench;
 
 import com.samskivert.mustache.Mustache;
-import com.samskivert.mustache.Template;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintWriter;
@@ -50,24 +49,24 @@ final class Report {
         this.serverVersion = serverVersion;
     }
 
-    private List<String> head() {
+    List<String> conditions() {
         return List.of(
                 "When: "
                         + DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm", Locale.ROOT)
                                 .withZone(ZoneOffset.UTC)
                                 .format(before.time)
                         + " UTC, for " + (after.time.getEpochSecond() - before.time.getEpochSecond()) + " s; load "
-                        + number(before.load) + " at the begin, " + number(after.load)
-                        + " at the end, of which the bench itself makes a part (column \"others\")",
+                        + number(before.load) + " at the start and " + number(after.load)
+                        + " at the end, including the benchmark's own",
                 "Machine: " + Runtime.getRuntime().availableProcessors() + " x " + processor() + ", "
                         + System.getProperty("os.name") + " " + System.getProperty("os.version")
-                        + "; servers and clients on it, over the loopback",
+                        + "; servers and clients share it",
                 "Java " + System.getProperty("java.runtime.version") + " (" + System.getProperty("java.vm.name") + "), "
                         + serverVersion,
                 "Plan: " + plan.rounds() + " rounds of " + seconds(plan.round()) + " after a warm-up of "
-                        + seconds(plan.warmUp()) + "; (e) once, for " + seconds(plan.idle()),
-                "Numbers: the best of the rounds .. the worst. \"x floor\": how many times worse than the bare floor in the"
-                        + " first column, within a round; the median of the rounds");
+                        + seconds(plan.warmUp()) + "; locks are held for " + seconds(plan.idle()),
+                "Figures: best round .. worst round. \"x floor\" is the first column's cost relative to the bare floor"
+                        + " in the same round, as the median of the rounds");
     }
 
     /** Those that this run was to measure. */
@@ -112,15 +111,10 @@ final class Report {
 
     /** How many times worse than the floor; "-" if there is nothing to compare. */
     private String timesFloor(Results.Row row) {
-        Peer floor = row.peer.tier().floor(row.scenario);
-        if (floor == null) {
-            return "-";
-        }
-        Measure lead = row.scenario.lead();
-        double[] ratios = lead.lowerIsBetter
-                ? results.ratios(row.scenario, lead, row.peer, floor)
-                : results.ratios(row.scenario, lead, floor, row.peer);
-        return number(Results.median(ratios));
+        Peer floor = row.peer.floor(row.scenario);
+        return floor == null
+                ? "-"
+                : number(Results.median(results.speedUps(row.scenario, row.scenario.lead(), floor, row.peer)));
     }
 
     /** What its servers did in the best round. */
@@ -138,61 +132,59 @@ final class Report {
 
     private static List<String> headings(Scenario scenario) {
         List<String> all = new ArrayList<>(List.of("", scenario.lead().heading()));
-        if (scenario != Scenario.IDLE) {
+        if (scenario.isTimed()) {
             all.add("x floor");
         }
-        scenario.columns.stream().skip(1).map(Measure::heading).forEach(all::add);
+        scenario.columns().stream().skip(1).map(Measure::heading).forEach(all::add);
         return all;
     }
 
     private List<String> cells(Results.Row row) {
         List<String> all = new ArrayList<>(List.of(row.peer.title, range(row, row.scenario.lead())));
-        if (row.scenario != Scenario.IDLE) {
+        if (row.scenario.isTimed()) {
             all.add(timesFloor(row));
         }
-        row.scenario.columns.stream()
+        row.scenario.columns().stream()
                 .skip(1)
                 .map(measure -> range(row, measure))
                 .forEach(all::add);
         return all;
     }
 
-    private List<Tier> tiers() {
-        return Arrays.stream(Tier.values()).filter(plan.tiers()::contains).toList();
-    }
-
-    private List<Scenario> scenarios() {
+    /** Those with results on this store. */
+    private List<Scenario> scenarios(Tier tier) {
         return Arrays.stream(Scenario.values())
-                .filter(plan.scenarios()::contains)
+                .filter(scenario -> !results.rows(scenario, tier).isEmpty())
                 .toList();
     }
 
-    void text(PrintWriter out) {
-        out.println("Mortise beside the bare floor and its peers");
-        head().forEach(line -> out.println("  " + line));
-        for (Tier tier : tiers()) {
-            for (Scenario scenario : scenarios()) {
-                out.println();
-                out.println(tier.title + ": " + scenario);
-                List<List<String>> table = new ArrayList<>(List.of(headings(scenario)));
-                results.rows(scenario, tier).forEach(row -> table.add(cells(row)));
-                aligned(table).forEach(out::println);
-                String unit = scenario == Scenario.IDLE ? "a second" : "an operation";
-                for (Results.Row row : results.rows(scenario, tier)) {
-                    if (row.failure != null) {
-                        out.println("  FAILED " + row.peer.title + ": " + row.failure);
-                    } else {
-                        out.println("  servers, " + unit + ", " + row.peer.title + ": " + commands(row));
-                    }
+    private static String unit(Scenario scenario) {
+        return scenario.workload == Workload.HOLD ? "per second" : "per operation";
+    }
+
+    /** Prints one store's results and goals. */
+    void text(Tier tier, PrintWriter out) {
+        for (Scenario scenario : scenarios(tier)) {
+            out.println(tier.title + ": " + scenario);
+            List<List<String>> table = new ArrayList<>(List.of(headings(scenario)));
+            results.rows(scenario, tier).forEach(row -> table.add(cells(row)));
+            aligned(table).forEach(out::println);
+            for (Results.Row row : results.rows(scenario, tier)) {
+                if (row.failure != null) {
+                    out.println("  FAILED " + row.peer.title + ": " + row.failure);
+                } else if (!commands(row).isEmpty()) {
+                    out.println("  servers, " + unit(scenario) + ", " + row.peer.title + ": " + commands(row));
                 }
             }
+            out.println();
         }
-        out.println();
-        out.println("Goals");
+        out.println(tier.title + ": Goals");
         aligned(goals().stream()
+                        .filter(goal -> goal.peers().get(0).tier() == tier)
                         .map(goal -> List.of(goal.outcome().text, goal.text(), goal.measured()))
                         .toList())
                 .forEach(out::println);
+        out.println();
     }
 
     private static List<String> aligned(List<List<String>> table) {
@@ -216,30 +208,36 @@ final class Report {
         return lines;
     }
 
-    /** Well-formed XML too. */
+    /** Also well-formed XML. */
     String html() {
+        return render(
+                "report.html",
+                Map.of(
+                        "head", conditions(),
+                        "goals", goals().stream().map(Report::goal).toList(),
+                        "sections", sections(),
+                        "peers",
+                                results.rows().stream()
+                                        .map(row -> row.peer)
+                                        .distinct()
+                                        .sorted()
+                                        .map(peer -> Map.of(
+                                                "title", peer.title, "method", peer.method, "version", peer.version()))
+                                        .toList(),
+                        "measures",
+                                plan.scenarios().stream()
+                                        .flatMap(scenario -> scenario.columns().stream())
+                                        .distinct()
+                                        .sorted()
+                                        .map(measure ->
+                                                Map.of("heading", measure.heading(), "meaning", measure.meaning))
+                                        .toList()));
+    }
+
+    static String render(String resource, Map<String, ?> values) {
         try (Reader template = new InputStreamReader(
-                Objects.requireNonNull(Report.class.getResourceAsStream("report.html")), StandardCharsets.UTF_8)) {
-            Template compiled = Mustache.compiler().compile(template);
-            return compiled.execute(Map.of(
-                    "head", head(),
-                    "goals", goals().stream().map(Report::goal).toList(),
-                    "sections", sections(),
-                    "peers",
-                            results.rows().stream()
-                                    .map(row -> row.peer)
-                                    .distinct()
-                                    .sorted()
-                                    .map(peer -> Map.of(
-                                            "title", peer.title, "method", peer.method, "version", peer.version()))
-                                    .toList(),
-                    "measures",
-                            scenarios().stream()
-                                    .flatMap(scenario -> scenario.columns.stream())
-                                    .distinct()
-                                    .sorted()
-                                    .map(measure -> Map.of("heading", measure.heading(), "meaning", measure.meaning))
-                                    .toList()));
+                Objects.requireNonNull(Report.class.getResourceAsStream(resource)), StandardCharsets.UTF_8)) {
+            return Mustache.compiler().compile(template).execute(values);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -255,14 +253,14 @@ final class Report {
 
     private List<Map<String, Object>> sections() {
         List<Map<String, Object>> all = new ArrayList<>();
-        for (Tier tier : tiers()) {
-            for (Scenario scenario : scenarios()) {
+        for (Tier tier : Tier.values()) {
+            for (Scenario scenario : scenarios(tier)) {
                 List<Results.Row> rows = results.rows(scenario, tier);
                 all.add(Map.of(
                         "title",
                         tier.title + ": " + scenario,
                         "method",
-                        scenario.method,
+                        scenario.method(),
                         "headings",
                         headings(scenario),
                         "rows",
@@ -274,9 +272,9 @@ final class Report {
                                         "commands", commands(row)))
                                 .toList(),
                         "unit",
-                        scenario == Scenario.IDLE ? "a second" : "an operation",
+                        unit(scenario),
                         "plots",
-                        scenario.plots.stream()
+                        scenario.plots().stream()
                                 .map(measure -> plot(rows, measure))
                                 .toList()));
             }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.bench;
 
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -70,10 +71,24 @@ final class Results {
         return rows.values().stream().flatMap(each -> each.values().stream()).toList();
     }
 
-    /** NaN if nothing was measured. */
-    double best(Scenario scenario, Measure measure, Peer peer) {
+    /** Of the rounds; NaN if nothing was measured. */
+    double median(Scenario scenario, Measure measure, Peer peer) {
         Row row = rows.getOrDefault(scenario, Map.of()).get(peer);
-        return row == null ? Double.NaN : row.best(measure);
+        return row == null ? Double.NaN : median(row.values(measure).toArray());
+    }
+
+    /** How many times better {@code peer} was than {@code other}, in each round. */
+    double[] speedUps(Scenario scenario, Measure measure, Peer peer, Peer other) {
+        return measure.lowerIsBetter ? ratios(scenario, measure, other, peer) : ratios(scenario, measure, peer, other);
+    }
+
+    /** As {@link #speedUps}, over the library that did best against {@code peer}. */
+    double[] speedUpsOverClosestRival(Scenario scenario, Measure measure, Peer peer) {
+        return peer.rivals(scenario).stream()
+                .map(rival -> speedUps(scenario, measure, peer, rival))
+                .filter(rounds -> rounds.length > 0)
+                .min(Comparator.comparingDouble(Results::median))
+                .orElse(new double[0]);
     }
 
     /** The first by the second, each within its round: what disturbs the machine disturbs both. */

@@ -14,6 +14,16 @@ interface Servers extends AutoCloseable {
     /** What clients are told of where they are. */
     List<Integer> ports();
 
+    /** The ports for {@link Deployment#NETWORK}. A cluster gives one follower, so that no client is closer to the leader. */
+    default List<Integer> remotePorts() {
+        return ports();
+    }
+
+    /** Stops one of {@link #ports} cleanly and starts it with its data. Returns when it serves again. */
+    default void restart(int member) {
+        throw new UnsupportedOperationException("not a replicated store");
+    }
+
     /** The name of the program, and its version. */
     String version();
 
@@ -22,6 +32,9 @@ interface Servers extends AutoCloseable {
 
     /** What they have used of the processors. */
     Duration cpu();
+
+    @Override
+    void close();
 
     /**
      * What servers have counted.

@@ -12,6 +12,11 @@ interface Session {
 
         void release() throws Exception;
 
+        /** Asks the store whether the lock is still held, and may release it. Any thread may call it, once. */
+        default boolean verify() throws Exception {
+            throw new UnsupportedOperationException("this peer does not hold locks for long");
+        }
+
         @Override
         default void close() throws Exception {}
     }

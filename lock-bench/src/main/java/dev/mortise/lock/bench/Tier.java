@@ -1,49 +1,62 @@
 package dev.mortise.lock.bench;
 
-import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
+import dev.mortise.lock.redlock.RedlockLocks;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 
-/** Peers that can be compared, since they use the same servers. */
+/** Peers that can be compared, because they use the same servers. */
 enum Tier {
-    REDIS("Redis, one server", 1, Peer.BARE_PAIR, Peer.BARE_LIST, () -> new RedisServers(1)),
-    REDLOCK("Redlock, five servers", 5, Peer.BARE_SCATTER, Peer.BARE_SCATTER, () -> new RedisServers(5)),
-    ETCD("etcd, one server", 1, Peer.BARE_TXNS, null, EtcdServers::new),
-    ZOOKEEPER("ZooKeeper, one server", 1, Peer.BARE_NODE, null, ZooKeeperServers::new),
-    POSTGRES("PostgreSQL, one server", 1, Peer.BARE_ADVISORY, Peer.BARE_ADVISORY, PostgresServers::new),
-    MARIADB("MariaDB, one server", 1, Peer.BARE_GET_LOCK, Peer.BARE_GET_LOCK, MariaDbServers::new);
+    REDIS("Redis", Peer.BARE_PAIR, Peer.BARE_LIST),
+    REDLOCK("Redlock", Peer.BARE_SCATTER, Peer.BARE_SCATTER),
+    ETCD("etcd", Peer.BARE_TXNS, Peer.BARE_QUEUE_ETCD),
+    ZOOKEEPER("ZooKeeper", Peer.BARE_NODE, Peer.BARE_QUEUE_ZOOKEEPER),
+    POSTGRES("PostgreSQL", Peer.BARE_ADVISORY, Peer.BARE_ADVISORY),
+    MARIADB("MariaDB", Peer.BARE_GET_LOCK, Peer.BARE_GET_LOCK);
+
+    static final int REDLOCK_SERVERS = 5;
+
+    /** Redlock servers must restart two longest leases apart, which would take five minutes by default. */
+    static final Duration REDLOCK_LEASE_FOR_RESTARTS = Duration.ofSeconds(3);
 
     final String title;
-    final int servers;
 
     /** The first of the tier's peers. */
     final Peer floor;
 
-    private final @Nullable Peer handOffFloor;
+    /** The floor where clients wait. */
+    final Peer handOffFloor;
 
-    @SuppressWarnings("ImmutableEnumChecker") // Has no state.
-    private final Supplier<Servers> starter;
-
-    /** @param handOffFloor null where none of the peers shows the limit of waking a waiter */
-    Tier(String title, int servers, Peer floor, @Nullable Peer handOffFloor, Supplier<Servers> starter) {
+    Tier(String title, Peer floor, Peer handOffFloor) {
         this.title = title;
-        this.servers = servers;
         this.floor = floor;
         this.handOffFloor = handOffFloor;
-        this.starter = starter;
     }
 
-    /** Servers without data. */
-    Servers start() {
-        return starter.get();
-    }
-
-    /** What the others are compared with. */
-    @Nullable
-    Peer floor(Scenario scenario) {
-        return switch (scenario) {
-            case ALONE, DISTINCT -> floor;
-            case ONE_NAME, HAND_OFF -> handOffFloor;
-            case IDLE -> null;
+    /** Starts empty servers. */
+    Servers start(Deployment deployment) {
+        Servers local = switch (this) {
+            case REDIS -> new RedisServers(1, deployment);
+            case REDLOCK -> new RedisServers(REDLOCK_SERVERS, deployment);
+            case ETCD -> new EtcdServers(deployment);
+            case ZOOKEEPER -> new ZooKeeperServers(deployment);
+            case POSTGRES -> new PostgresServers();
+            case MARIADB -> new MariaDbServers();
         };
+        Servers servers = deployment == Deployment.NETWORK ? new RemoteServers(local) : local;
+        if (this == REDLOCK) {
+            // Otherwise the first client waits one longest lease.
+            List<String> unused = RedlockLocks.initialise(
+                    "redlock://" + new Target(servers.ports(), deployment, false).hosts(),
+                    deployment == Deployment.CLUSTER
+                            ? Map.of("longest-lease", REDLOCK_LEASE_FOR_RESTARTS.toSeconds() + "s")
+                            : Map.of());
+        }
+        return servers;
+    }
+
+    /** The pause after each restart, so that all of them take about {@code total}. */
+    Duration restartPause(Duration total, int members) {
+        return this == REDLOCK ? REDLOCK_LEASE_FOR_RESTARTS.multipliedBy(2) : total.dividedBy(members);
     }
 }

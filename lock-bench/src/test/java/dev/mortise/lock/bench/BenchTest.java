@@ -13,6 +13,8 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.w3c.dom.Document;
 import org.w3c.dom.Element;
 import org.w3c.dom.NodeList;
@@ -44,12 +46,13 @@ final class BenchTest {
         Results results;
         String version;
         try (Bench bench = new Bench(plan, progress::add)) {
-            results = bench.run();
+            bench.run(plan.tiers().iterator().next());
+            results = bench.results();
             version = bench.serverVersion();
         }
         for (Scenario scenario : plan.scenarios()) {
             for (Peer peer : plan.peers()) {
-                if (peer.scenarios.contains(scenario) && plan.tiers().contains(peer.tier())) {
+                if (peer.takesPart(scenario) && plan.tiers().contains(peer.tier())) {
                     check(results.row(scenario, peer), plan);
                 }
             }
@@ -61,12 +64,12 @@ final class BenchTest {
     private static void check(Results.Row row, Bench.Plan plan) {
         String what = row.scenario + ", " + row.peer.title;
         assertThat(row.failure).as(what).isNull();
-        assertThat(row.rounds).as(what).hasSize(row.scenario == Scenario.IDLE ? 1 : plan.rounds());
+        assertThat(row.rounds).as(what).hasSize(row.scenario.isTimed() ? plan.rounds() : 1);
         for (Sample round : row.rounds) {
-            for (Measure measure : row.scenario.columns) {
-                // A lock that never changed hands in so short a time has no time of doing so.
-                boolean canBeNone = row.scenario == Scenario.HAND_OFF && measure.unit.equals("us");
-                if (!canBeNone) {
+            for (Measure measure : row.scenario.columns()) {
+                // On a busy machine a short round can pass without a hand-off.
+                boolean noHandOff = round.get(Measure.COUNT) == 0 || round.get(Measure.MOVED) == 0;
+                if (!noHandOff) {
                     assertThat(round.get(measure))
                             .as(what + ": " + measure)
                             .isFinite()
@@ -77,7 +80,7 @@ final class BenchTest {
                 assertThat(round.get(Measure.OVERLAPS)).as(what).isZero();
                 assertThat(round.get(Measure.SHARE_MIN)).as(what).isLessThanOrEqualTo(100);
                 assertThat(round.get(Measure.SHARE_MAX)).as(what).isGreaterThanOrEqualTo(100);
-                int takers = row.scenario == Scenario.ONE_NAME ? Scenario.ONE_NAME_THREADS : 4;
+                int takers = row.scenario.size;
                 assertThat(round.get(Measure.SHARE_MEAN) * takers)
                         .as(what)
                         .isCloseTo(round.get(Measure.RATE) * plan.round().toMillis() / 1e3, within(0.001));
@@ -87,7 +90,7 @@ final class BenchTest {
 
     private static void check(Report report, Results results, Bench.Plan plan) {
         StringWriter text = new StringWriter();
-        report.text(new PrintWriter(text));
+        plan.tiers().forEach(tier -> report.text(tier, new PrintWriter(text)));
         Document page = Pages.parse(report.html());
         List<String> rows = texts(page, "tr");
         List<String> labels = texts(page, "text");
@@ -207,6 +210,53 @@ final class BenchTest {
         assertThat(results.row(Scenario.IDLE, Peer.RLOCK).best(Measure.THREADS)).isGreaterThan(20);
         assertThat(results.row(Scenario.IDLE, Peer.SPRING).best(Measure.THREADS))
                 .isBetween(1.0, 20.0);
+        for (Results.Row row : results.rows()) {
+            assertThat(row.worst(Measure.LOST)).as(row.peer.title).isZero();
+        }
+    }
+
+    @Test
+    void tenThousandLocksTakeLittleHeap() throws Exception {
+        Results results = run(plan(Tier.REDIS, EnumSet.of(Scenario.MANY_HELD), EnumSet.of(Peer.MORTISE_REDIS)));
+        Results.Row row = results.row(Scenario.MANY_HELD, Peer.MORTISE_REDIS);
+        assertThat(row.worst(Measure.LOST)).isZero();
+        assertThat(row.worst(Measure.HEAP)).isBetween(100.0, 2048.0);
+    }
+
+    /** No client may reach a server past the proxy: an acquire and release are two round trips, and a hand-off is one. */
+    @ParameterizedTest
+    @EnumSource(names = {"REDLOCK", "ETCD", "ZOOKEEPER"})
+    void theNetworkDelaysEveryClient(Tier tier) throws Exception {
+        Set<Peer> peers = peers(tier, Peer.RED_LOCK, Peer.JETCD_LOCK, Peer.JETCD_LOCK_KEPT, Peer.SEMAPHORE_MUTEX);
+        Results results = run(plan(tier, EnumSet.of(Scenario.REMOTE_ALONE, Scenario.REMOTE_HAND_OFF), peers));
+        for (Results.Row row : results.rows(Scenario.REMOTE_ALONE, tier)) {
+            assertThat(row.best(Measure.P50)).as(row.peer.title).isGreaterThan(4000);
+        }
+        for (Results.Row row : results.rows(Scenario.REMOTE_HAND_OFF, tier)) {
+            assertThat(row.values(Measure.P50)).as(row.peer.title).allMatch(micros -> micros > 2000);
+            assertThat(row.worst(Measure.OVERLAPS)).as(row.peer.title).isZero();
+        }
+    }
+
+    @Test
+    void twentyClientsWait() throws Exception {
+        Set<Peer> peers = EnumSet.of(Peer.MORTISE_REDIS, Peer.RLOCK, Peer.SPRING);
+        for (Results.Row row :
+                run(plan(Tier.REDIS, EnumSet.of(Scenario.FEW_WAITERS), peers)).rows()) {
+            assertThat(row.best(Measure.REQUESTS)).as(row.peer.title).isGreaterThan(1);
+            assertThat(row.worst(Measure.OVERLAPS) + row.worst(Measure.FAILED_WAITS))
+                    .as(row.peer.title)
+                    .isZero();
+        }
+    }
+
+    @Test
+    void aRollingRestart() throws Exception {
+        Results results = run(plan(Tier.ETCD, EnumSet.of(Scenario.RESTART), EnumSet.of(Peer.MORTISE_ETCD)));
+        Results.Row row = results.row(Scenario.RESTART, Peer.MORTISE_ETCD);
+        assertThat(row.best(Measure.COUNT)).isPositive();
+        assertThat(row.worst(Measure.LOST)).isZero();
+        assertThat(row.worst(Measure.OVERLAPS)).isZero();
     }
 
     @Test
@@ -314,7 +364,8 @@ final class BenchTest {
                 List.of("-XX:NoSuchOption"));
         List<String> progress = new ArrayList<>();
         try (Bench bench = new Bench(plan, progress::add)) {
-            Results.Row row = bench.run().row(Scenario.ALONE, Peer.BARE_PAIR);
+            bench.run(Tier.REDIS);
+            Results.Row row = bench.results().row(Scenario.ALONE, Peer.BARE_PAIR);
             assertThat(row.failure).isEqualTo("its process ended, with status 1");
             assertThat(row.rounds).isEmpty();
             assertThat(progress).anyMatch(line -> line.contains("with status 1"));

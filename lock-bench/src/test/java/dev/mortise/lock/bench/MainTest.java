@@ -105,6 +105,32 @@ final class MainTest {
         assertThat(left(folder)).isEmpty();
     }
 
+    @Test
+    void aFinishedStoreIsPrintedAndSavedWhileTheNextRuns(@TempDir Path folder) throws Exception {
+        Path saved = folder.resolve("run.tsv");
+        Process process = start(
+                folder,
+                "--only=redis,zookeeper",
+                "--peers=bare_pair,bare_node",
+                "--scenarios=a",
+                "--rounds=1",
+                "--seconds=0.1",
+                "--warm-up=0.1",
+                "--save=" + saved);
+        try (BufferedReader out = process.inputReader(StandardCharsets.UTF_8)) {
+            List<String> first = out.lines()
+                    .takeWhile(line -> !line.contains("ZooKeeper: warming up"))
+                    .toList();
+            assertThat(first).contains("Redis: (a) one thread, one name", "Redis: Goals");
+            assertThat(ResultsFile.read(saved).rounds(Scenario.ALONE, Peer.BARE_PAIR))
+                    .hasSize(1);
+            assertThat(out.lines().toList()).contains("ZooKeeper: Goals");
+            assertThat(process.waitFor()).isZero();
+        } finally {
+            process.destroy();
+        }
+    }
+
     private static List<File> left(Path folder) throws Exception {
         try (Stream<Path> files = Files.list(folder)) {
             return files.map(Path::toFile)
@@ -120,5 +146,7 @@ final class MainTest {
         assertThat(Main.run("--scenarios", "x")).isEqualTo(2);
         assertThat(Main.run("--rounds", "0")).isEqualTo(2);
         assertThat(Main.run("--seconds", "-1")).isEqualTo(2);
+        assertThat(Main.run("--save", "no/such/folder/run.tsv")).isEqualTo(2);
+        assertThat(Main.run("--plot", "plot.svg")).isEqualTo(2);
     }
 }

@@ -38,7 +38,7 @@ final class ReportTest {
         add(Scenario.ALONE, Peer.BARE_PAIR, Measure.P50, 100, 300, 100);
         add(Scenario.ALONE, Peer.MORTISE_REDIS, Measure.P50, 110, 330, 300);
         assertThat(goal("lock-redis (a)").outcome()).isEqualTo(Outcome.MET);
-        assertThat(goal("lock-redis (a)").measured()).isEqualTo("0.91 (0.33 to 0.91; the best by the best: 0.91)");
+        assertThat(goal("lock-redis (a)").measured()).isEqualTo("0.91 (0.33 to 0.91)");
     }
 
     /** One that is just missed is missed. */
@@ -85,7 +85,7 @@ final class ReportTest {
         results.row(Scenario.ALONE, Peer.RLOCK).failure = "<no> \"answer\" & more";
         Report report = report();
         StringWriter text = new StringWriter();
-        report.text(new PrintWriter(text));
+        report.text(Tier.REDIS, new PrintWriter(text));
         assertThat(text.toString()).contains("FAILED Redisson RLock: <no> \"answer\" & more");
         String page = report.html();
         Pages.parse(page);
@@ -98,7 +98,7 @@ final class ReportTest {
     @Test
     void goals_of_this_run_alone() {
         StringWriter text = new StringWriter();
-        report().text(new PrintWriter(text));
+        report().text(Tier.REDIS, new PrintWriter(text));
         assertThat(text.toString())
                 .contains("not measured", "lock-redis (a)")
                 .doesNotContain("lock-redis (c)", "lock-etcd");

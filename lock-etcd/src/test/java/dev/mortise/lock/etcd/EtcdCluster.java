@@ -77,8 +77,27 @@ public final class EtcdCluster implements AutoCloseable {
         }
     }
 
+    /** Starts members that reach each other without proxies. The caller closes them. */
+    public static List<EtcdServer> direct(int size, String... settings) {
+        int[] ports = IntStream.range(0, size).map(i -> Ports.free()).toArray();
+        String all = IntStream.range(0, size)
+                .mapToObj(i -> "m" + i + "=http://127.0.0.1:" + ports[i])
+                .collect(Collectors.joining(","));
+        List<EtcdServer> members = new ArrayList<>();
+        for (int i = 0; i < size; i++) {
+            members.add(new EtcdServer("m" + i, List.of(settings), Map.of()));
+            members.get(i).join(all, ports[i], ports[i]);
+        }
+        start(members);
+        return members;
+    }
+
     /** All that do not run, side by side, because each answers only when most are there. Returns when all do. */
     void startAll() {
+        start(members);
+    }
+
+    private static void start(List<EtcdServer> members) {
         List<Thread> starts = members.stream()
                 .filter(member -> !member.isAlive())
                 .map(member -> new Thread(member::launch, "start"))

@@ -346,7 +346,7 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     /** By SIGTERM, at which a leader hands over first. */
-    void stop() {
+    public void stop() {
         process.stop("TERM");
     }
 

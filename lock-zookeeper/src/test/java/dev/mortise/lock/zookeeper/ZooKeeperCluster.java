@@ -94,6 +94,21 @@ public final class ZooKeeperCluster implements AutoCloseable {
         }
     }
 
+    /** Starts members that reach each other without proxies. The caller closes them. */
+    public static List<ZooKeeperServer> direct(int size, String... settings) {
+        List<String> lines = new ArrayList<>(List.of(settings));
+        List<ZooKeeperServer> members = new ArrayList<>();
+        for (int i = 1; i <= size; i++) {
+            lines.add("server." + i + "=127.0.0.1:" + Ports.free() + ":" + Ports.free());
+        }
+        for (int i = 1; i <= size; i++) {
+            members.add(ZooKeeperServer.member(i, Ports.free(), lines, Map.of()));
+        }
+        members.forEach(ZooKeeperServer::start);
+        members.forEach(ZooKeeperCluster::awaitMember);
+        return members;
+    }
+
     /** All of them, none of which runs. */
     void startAll() {
         servers.forEach(ZooKeeperServer::start);
@@ -161,15 +176,16 @@ public final class ZooKeeperCluster implements AutoCloseable {
 
     /** Until this member serves clients, as a leader or a follower. */
     public void awaitMember(int number) {
+        awaitMember(servers.get(number));
+    }
+
+    public static void awaitMember(ZooKeeperServer member) {
         try {
             await().atMost(LONGEST)
                     .pollInterval(Duration.ofMillis(20))
-                    .until(() -> !servers.get(number).role().isEmpty());
+                    .until(() -> !member.role().isEmpty());
         } catch (RuntimeException e) {
-            throw new AssertionError(
-                    "member " + number + " does not serve: "
-                            + servers.get(number).log(),
-                    e);
+            throw new AssertionError("the member on port " + member.port() + " does not serve: " + member.log(), e);
         }
     }
 

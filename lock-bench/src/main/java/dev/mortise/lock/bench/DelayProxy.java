@@ -1,0 +1,127 @@
+package dev.mortise.lock.bench;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A loopback TCP proxy that adds latency in both directions. Data that is sent back to back arrives back to back, as on
+ * a long cable. Thread-safe.
+ */
+final class DelayProxy implements AutoCloseable {
+    private final ServerSocket listener;
+    private final int serverPort;
+    private final long delayNanos;
+    private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
+
+    /** One thread, so that data keeps its order. */
+    private final ScheduledExecutorService delivery = Executors.newSingleThreadScheduledExecutor(DelayProxy::daemon);
+
+    DelayProxy(int serverPort, Duration delay) {
+        this.serverPort = serverPort;
+        delayNanos = delay.toNanos();
+        try {
+            listener = new ServerSocket(0, 200, InetAddress.getLoopbackAddress());
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        daemon(this::accept).start();
+    }
+
+    int port() {
+        return listener.getLocalPort();
+    }
+
+    private void accept() {
+        while (!listener.isClosed()) {
+            Socket client = null;
+            try {
+                client = listener.accept();
+                link(client, new Socket(InetAddress.getLoopbackAddress(), serverPort));
+            } catch (IOException e) {
+                if (client != null) {
+                    close(client);
+                }
+            }
+        }
+    }
+
+    private void link(Socket client, Socket server) throws IOException {
+        for (Socket socket : List.of(client, server)) {
+            sockets.add(socket);
+            socket.setTcpNoDelay(true);
+        }
+        daemon(() -> forward(client, server)).start();
+        daemon(() -> forward(server, client)).start();
+    }
+
+    private void forward(Socket from, Socket to) {
+        byte[] buffer = new byte[1 << 16];
+        try {
+            InputStream in = from.getInputStream();
+            for (int length = in.read(buffer); length >= 0; length = in.read(buffer)) {
+                byte[] data = Arrays.copyOf(buffer, length);
+                later(() -> write(to, data));
+            }
+        } catch (IOException e) {
+            close(from);
+        }
+        later(() -> close(to));
+    }
+
+    private void later(Runnable task) {
+        try {
+            Future<?> unused = delivery.schedule(task, delayNanos, TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException closed) {
+            sockets.forEach(this::close);
+        }
+    }
+
+    private void write(Socket to, byte[] data) {
+        try {
+            to.getOutputStream().write(data);
+        } catch (IOException e) {
+            close(to);
+        }
+    }
+
+    private void close(Socket socket) {
+        sockets.remove(socket);
+        try {
+            socket.close();
+        } catch (IOException e) {
+            // The connection is unusable either way.
+        }
+    }
+
+    private static Thread daemon(Runnable task) {
+        Thread thread = new Thread(task, "delay-proxy");
+        thread.setDaemon(true);
+        return thread;
+    }
+
+    @Override
+    public void close() {
+        try {
+            listener.close();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        } finally {
+            delivery.shutdownNow();
+            sockets.forEach(this::close);
+        }
+    }
+}

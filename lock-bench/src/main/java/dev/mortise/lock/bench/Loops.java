@@ -1,0 +1,124 @@
+package dev.mortise.lock.bench;
+
+import com.sun.management.OperatingSystemMXBean;
+import dev.mortise.lock.bench.Session.Door;
+import java.lang.management.ManagementFactory;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.HdrHistogram.Histogram;
+import org.jspecify.annotations.Nullable;
+
+/** Threads that acquire and release in a loop, from a start on the machine's monotonic clock, for a given time. */
+final class Loops {
+    static final OperatingSystemMXBean SYSTEM = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
+
+    private static final long HOLD_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+
+    private Loops() {}
+
+    /** What one thread saw. */
+    private static final class Seen {
+        final Histogram pairs = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
+        final Histogram acquires = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
+        long inTime;
+        long overlaps;
+    }
+
+    /** @param exclusive whether all doors are for one name */
+    static void play(List<Door> doors, boolean exclusive, long nanos, long start, Map<Measure, Double> results)
+            throws Exception {
+        long end = start + nanos;
+        AtomicInteger holders = new AtomicInteger();
+        List<Seen> all = new ArrayList<>();
+        ExecutorService threads = Executors.newFixedThreadPool(doors.size());
+        // Not at the start: on a busy machine this thread could come after all is done.
+        long cpu = SYSTEM.getProcessCpuTime();
+        try {
+            List<Future<Seen>> futures = new ArrayList<>();
+            for (Door door : doors) {
+                futures.add(threads.submit(loop(door, start, end, exclusive ? holders : null)));
+            }
+            for (Future<Seen> future : futures) {
+                all.add(future.get());
+            }
+            cpu = SYSTEM.getProcessCpuTime() - cpu;
+            Seen sum = new Seen();
+            for (Seen each : all) {
+                sum.pairs.add(each.pairs);
+                sum.acquires.add(each.acquires);
+                sum.inTime += each.inTime;
+                sum.overlaps += each.overlaps;
+            }
+            results.put(Measure.P50, micros(sum.pairs, 50));
+            results.put(Measure.P90, micros(sum.pairs, 90));
+            results.put(Measure.P99, micros(sum.pairs, 99));
+            results.put(Measure.ACQUIRE_P50, micros(sum.acquires, 50));
+            results.put(Measure.ACQUIRE_P99, micros(sum.acquires, 99));
+            results.put(Measure.RATE, sum.inTime / (nanos / 1e9));
+            results.put(Measure.CPU, cpu / 1e3 / sum.pairs.getTotalCount());
+            results.put(Measure.COUNT, (double) sum.pairs.getTotalCount());
+            results.put(Measure.OVERLAPS, (double) sum.overlaps);
+            Shares.of(all.stream().mapToLong(each -> each.inTime).toArray()).into(results);
+        } finally {
+            threads.shutdownNow();
+            threads.awaitTermination(10, TimeUnit.SECONDS);
+        }
+    }
+
+    private static Callable<Seen> loop(Door door, long start, long end, @Nullable AtomicInteger holders) {
+        return () -> {
+            Seen seen = new Seen();
+            waitUntil(start);
+            long begin = System.nanoTime();
+            // Once at least: on a busy machine the time can be over before it begins.
+            do {
+                door.acquire();
+                long got = System.nanoTime();
+                if (holders != null && holders.incrementAndGet() != 1) {
+                    seen.overlaps++;
+                }
+                if (holders != null) {
+                    holders.decrementAndGet();
+                }
+                door.release();
+                long done = System.nanoTime();
+                seen.acquires.recordValue(got - begin);
+                seen.pairs.recordValue(done - begin);
+                if (got < end) {
+                    seen.inTime++;
+                }
+                begin = done;
+            } while (begin < end);
+            return seen;
+        };
+    }
+
+    /** When each hold began, after the acquire returned, and ended, before the release was called. */
+    static List<long[]> handOff(Door door, long nanos, long start) throws Exception {
+        List<long[]> holds = new ArrayList<>();
+        waitUntil(start);
+        do {
+            door.acquire();
+            long got = System.nanoTime();
+            TimeUnit.NANOSECONDS.sleep(HOLD_NANOS);
+            holds.add(new long[] {got, System.nanoTime()});
+            door.release();
+        } while (System.nanoTime() < start + nanos);
+        return holds;
+    }
+
+    private static void waitUntil(long start) throws InterruptedException {
+        TimeUnit.NANOSECONDS.sleep(start - System.nanoTime());
+    }
+
+    private static double micros(Histogram histogram, double percentile) {
+        return histogram.getValueAtPercentile(percentile) / 1e3;
+    }
+}

@@ -1,0 +1,24 @@
+package dev.mortise.lock.bench;
+
+import java.util.List;
+import java.util.stream.Collectors;
+
+/**
+ * The servers that a client connects to.
+ *
+ * @param lean whether the client is one of many in its process, and must keep its pools small
+ */
+record Target(List<Integer> ports, Deployment deployment, boolean lean) {
+    Target {
+        ports = List.copyOf(ports);
+    }
+
+    int port() {
+        return ports.get(0);
+    }
+
+    /** As a URI lists them. */
+    String hosts() {
+        return ports.stream().map(port -> "127.0.0.1:" + port).collect(Collectors.joining(","));
+    }
+}
