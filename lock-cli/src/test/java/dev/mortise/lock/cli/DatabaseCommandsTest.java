@@ -25,7 +25,8 @@ class DatabaseCommandsTest extends CommandTest {
     @Slow("plain ./verify installs no MySQL")
     void theCommandsWorkOnMySql() throws Exception {
         try (MariaDbServer server = MariaDbServer.mySql(Map.of())) {
-            String store = server.url("test") + "?user=test&lease=20s";
+            // On a busy machine, a new JVM's first TLS handshake can take the whole default call timeout.
+            String store = server.url("test") + "?user=test&lease=2m&call-timeout=30s";
             Mortise run = ends(0, "run", "a", "--store", store, "--", "sh", "-c", "echo $MORTISE_TOKEN");
             assertThat(run.err()).isEmpty();
             // A lease's token is four times the store's.

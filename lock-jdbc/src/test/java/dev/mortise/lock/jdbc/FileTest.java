@@ -75,7 +75,7 @@ class FileTest {
         for (int i = 0; i < 2; i++) {
             // The first time each finds it out, later it is not made anew: it may come back.
             boolean first = i == 0;
-            refused(() -> a.renew(List.of(grant)), first, first ? "moved" : "gone", store.file.toString());
+            refused(() -> a.renew(List.of(grant)), first, first ? "moved" : "no longer exists", store.file.toString());
             refused(() -> a.holder("n"), false, store.file.toString());
             refused(() -> acquire(a, claim("other")), false, store.file.toString());
             refused(() -> a.release(grant.claim()), false, "put");

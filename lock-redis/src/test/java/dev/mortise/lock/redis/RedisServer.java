@@ -256,10 +256,25 @@ public final class RedisServer implements AutoCloseable {
 
     /** A copy of its data as they are now, also of a server that writes no snapshots by itself. */
     Path copy() {
-        ask("SAVE");
+        if (!process.await(this::saves)) {
+            throw new AssertionError("redis-server has exited: " + log());
+        }
         Path copy = folder.resolveSibling(folder.getFileName() + "-copy");
         copy(folder, copy);
         return copy;
+    }
+
+    /** Redis refuses SAVE while it takes a snapshot for a replica. */
+    private boolean saves() {
+        try {
+            ask("SAVE");
+            return true;
+        } catch (AssertionError errorReply) {
+            if (String.valueOf(errorReply.getMessage()).contains("already in progress")) {
+                return false;
+            }
+            throw errorReply;
+        }
     }
 
     /** Gives a server that does not run the data of a {@link #copy}, once. */
