@@ -112,7 +112,7 @@ final class Bench implements AutoCloseable {
 
     private void runRounds(Tier tier, Scenario scenario, Servers servers, List<Crew> taking) {
         for (Crew crew : taking) {
-            attempt(crew.peer, List.of(scenario), () -> warmUp(crew, scenario, plan.round));
+            attempt(crew.peer, List.of(scenario), () -> warmUp(crew, scenario, shortWarmUp()));
         }
         for (int round = 1; round <= plan.rounds; round++) {
             progress.accept(tier.title + " " + scenario + ": round " + round + " of " + plan.rounds);
@@ -139,7 +139,7 @@ final class Bench implements AutoCloseable {
                 Servers own = start(tier, Deployment.LOOPBACK);
                 attempt(peer, List.of(scenario), () -> {
                     Crew crew = launch(peer, 1, own, Deployment.LOOPBACK);
-                    warmUp(crew, Scenario.DISTINCT, plan.round);
+                    warmUp(crew, Scenario.DISTINCT, shortWarmUp());
                     crew.ready(scenario, peer.name());
                     holders.add(() -> attempt(peer, List.of(scenario), () -> {
                         Sample sample = measure(crew, scenario, own, plan.idle);
@@ -201,6 +201,10 @@ final class Bench implements AutoCloseable {
         }
         inParallel(reports);
         endAll();
+    }
+
+    private Duration shortWarmUp() {
+        return Collections.min(List.of(plan.round, plan.warmUp));
     }
 
     private static void warmUp(Crew crew, Scenario scenario, Duration duration) throws IOException {

@@ -208,7 +208,7 @@ final class BenchTest {
         Set<Peer> peers = EnumSet.of(Peer.MORTISE_REDIS, Peer.RLOCK, Peer.SPRING);
         Results results = run(plan(Tier.REDIS, EnumSet.of(Scenario.IDLE), peers));
         assertThat(results.row(Scenario.IDLE, Peer.RLOCK).best(Measure.THREADS)).isGreaterThan(20);
-        assertThat(results.row(Scenario.IDLE, Peer.SPRING).best(Measure.THREADS))
+        assertThat(results.row(Scenario.IDLE, Peer.MORTISE_REDIS).best(Measure.THREADS))
                 .isBetween(1.0, 20.0);
         for (Results.Row row : results.rows()) {
             assertThat(row.worst(Measure.LOST)).as(row.peer.title).isZero();
