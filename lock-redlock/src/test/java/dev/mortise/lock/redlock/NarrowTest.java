@@ -100,10 +100,13 @@ class NarrowTest {
             get(protocol.start());
         }
 
+        /** Work that a response schedules meanwhile waits for the next moment. */
         void momentEnds() {
             ahead.addAndGet(Widening.MOMENT);
-            for (Runnable work = moments.poll(); work != null; work = moments.poll()) {
-                work.run();
+            for (Runnable work : List.copyOf(moments)) {
+                if (moments.remove(work)) {
+                    work.run();
+                }
             }
         }
 

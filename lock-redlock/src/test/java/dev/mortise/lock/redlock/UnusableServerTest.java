@@ -9,7 +9,9 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -121,9 +123,26 @@ class UnusableServerTest {
         three.initialise();
         LockBackend client = three.client();
         Hold hold = overDroppedConnections(() -> holds.take(client, "x", LEASE)).orElseThrow();
+        // The grant may have missed a server. See splitRenewalIsUnknownUntilTheSilentServerResponds.
+        await().until(() -> holds.renew(client, hold) && three.isEverywhere("x"));
         assertThat(overDroppedConnections(() -> holds.renew(client, hold))).isTrue();
         assertThat(overDroppedConnections(() -> client.holder("x"))).isPresent();
         assertThat(overDroppedConnections(() -> holds.release(client, hold))).isTrue();
+    }
+
+    @Test
+    void splitRenewalIsUnknownUntilTheSilentServerResponds() throws Exception {
+        three.initialise();
+        LockBackend client = three.client();
+        Hold hold = holds.sure(client, "x", LEASE);
+        await().until(() -> holds.renew(client, hold) && three.isEverywhere("x"));
+        three.servers.get(0).signal("STOP");
+        three.servers.get(1).ask("DEL", Deployment.lockKey("x"));
+        Renewal split = client.renew(List.of(hold.grant));
+        assertThat(split.live()).isEmpty();
+        assertThat(split.ended()).isEmpty();
+        three.servers.get(0).signal("CONT");
+        await().until(() -> holds.renew(client, hold));
     }
 
     @Test
