@@ -3,7 +3,6 @@ package dev.mortise.lock;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.ClientOptions;
-import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
@@ -376,23 +375,9 @@ public final class LockClient implements AutoCloseable {
             }
         }
 
-        /**
-         * A short lease implies a short call timeout, which a JVM that still loads the driver cannot meet. Such a client
-         * retries a slow connect for as long as a default client waits.
-         */
+        /** An explicit call timeout bounds the connect, so only a default one is retried. */
         private LockBackend open(Supplier<LockBackend> connect, Duration timeout) {
-            boolean shortened = callTimeout == null && timeout.compareTo(LONGEST_CALL_TIMEOUT) < 0;
-            Deadline end = Deadline.after(LONGEST_CALL_TIMEOUT);
-            while (true) {
-                Deadline slow = Deadline.after(timeout.dividedBy(2));
-                try {
-                    return connect.get();
-                } catch (LockStoreException e) {
-                    if (!shortened || !e.isTransient() || !slow.isOver() || end.isOver()) {
-                        throw e;
-                    }
-                }
-            }
+            return callTimeout == null ? ConnectRetries.connect(connect, timeout, System::nanoTime) : connect.get();
         }
 
         private static BackendContext backendContext(TimeSource time, Duration callTimeout, Duration outageLimit) {
