@@ -116,22 +116,38 @@ class RestartTest {
         runOnce();
     }
 
+    /** While one server is out, a renewal needs both others. They do not sync to disk, which a busy machine can stall. */
     @Test
     void leasesSurviveARollingRestart() throws Exception {
-        try (LockClient client = LockClient.connect(three.text(), Map.of("lease", "3s"))) {
-            List<Lease> leases = new ArrayList<>();
-            for (int i = 0; i < 1200; i++) {
-                leases.add(client.lock("lock-" + i).acquire());
+        try (Deployment inMemory = new Deployment(3).option("longest-lease", "8s")) {
+            inMemory.initialise();
+            try (LockClient client = LockClient.connect(inMemory.text(), Map.of("lease", "8s"))) {
+                List<Lease> leases = new ArrayList<>();
+                for (int i = 0; i < 1200; i++) {
+                    leases.add(client.lock("lock-" + i).acquire());
+                }
+                for (RedisServer server : inMemory.servers) {
+                    awaitEverywhere(inMemory, leases);
+                    server.kill();
+                    server.wipe();
+                    server.start();
+                }
+                awaitEverywhere(inMemory, leases);
+                await().atMost(SOON).during(Duration.ofSeconds(8)).untilAsserted(() -> assertNoneLost(leases));
             }
-            for (RedisServer server : three.servers) {
-                server.kill();
-                server.wipe();
-                server.start();
-                await().atMost(SOON)
-                        .until(() -> Deployment.votes(server)
-                                && ((List<?>) server.ask("KEYS", Deployment.lockKey("*"))).size() == leases.size());
-            }
-            await().during(LEASE).until(() -> leases.stream().allMatch(Lease::isHeld));
         }
+    }
+
+    private static void awaitEverywhere(Deployment deployment, List<Lease> leases) {
+        await().atMost(SOON).until(() -> {
+            assertNoneLost(leases);
+            return deployment.servers.stream()
+                    .allMatch(server -> Deployment.votes(server)
+                            && ((List<?>) server.ask("KEYS", Deployment.lockKey("*"))).size() == leases.size());
+        });
+    }
+
+    private static void assertNoneLost(List<Lease> leases) {
+        leases.forEach(Lease::ensureHeld);
     }
 }
