@@ -77,7 +77,8 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * Connects to the store of this URI, found by its scheme among the modules on the class path. Does I/O.
+     * Connects to the store of this URI, found by its scheme among the modules on the class path. Does I/O. Unless
+     * {@code call-timeout} is set, a connect that times out is retried until 2 s after its first failure.
      *
      * @throws IllegalArgumentException if the URI, its scheme or an option is not known or makes no sense
      * @throws LockStoreException if the store cannot be used
