@@ -13,7 +13,7 @@ final class ConnectRetries {
 
     private ConnectRetries() {}
 
-    /** Retries transient failures that took long enough to be timeouts. */
+    /** Retries transient failures that took long enough to be timeouts, unless the thread is interrupted. */
     static <T> T connect(Supplier<T> attempt, Duration callTimeout, LongSupplier ticker) {
         // A backend may give a single request as little as a quarter of the call timeout.
         long shortestTimeout = Nanos.of(callTimeout) / 4;
@@ -25,7 +25,10 @@ final class ConnectRetries {
             } catch (LockStoreException e) {
                 long now = ticker.getAsLong();
                 long since = firstFailure.orElse(now);
-                if (!e.isTransient() || now - start < shortestTimeout || now - since >= Nanos.of(WINDOW)) {
+                boolean timedOut = e.isTransient() && now - start >= shortestTimeout;
+                if (!timedOut
+                        || now - since >= Nanos.of(WINDOW)
+                        || Thread.currentThread().isInterrupted()) {
                     throw e;
                 }
                 firstFailure = OptionalLong.of(since);

@@ -52,6 +52,17 @@ final class ConnectRetriesTest {
     }
 
     @Test
+    void anInterruptedThreadIsNotRetriedAndKeepsItsFlag() {
+        Thread.currentThread().interrupt();
+        try {
+            assertThatThrownBy(() -> connect(TRANSIENT, 500)).isSameAs(TRANSIENT);
+            assertThat(Thread.currentThread().isInterrupted()).isTrue();
+        } finally {
+            Thread.interrupted();
+        }
+    }
+
+    @Test
     void aQuickFailureIsNotRetried() {
         assertThatThrownBy(() -> connect(TRANSIENT, 5)).isSameAs(TRANSIENT);
     }
