@@ -1,5 +1,6 @@
 package org.example.lock.hazelcast;
 
+import com.hazelcast.client.HazelcastClientOfflineException;
 import com.hazelcast.core.HazelcastInstance;
 import com.hazelcast.instance.BuildInfoProvider;
 import com.hazelcast.map.IMap;
@@ -22,12 +23,15 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -35,6 +39,7 @@ import java.util.stream.Collectors;
 /** A cluster of three members in JVMs of their own, and networks before them that fail as they are told. */
 class HazelcastStore implements Store {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+    private static final Duration RECOVERY = Duration.ofSeconds(120);
 
     /** What Hazelcast asks for at its start, with a warning, where it does not get it. */
     private static final List<String> OPENED = List.of(
@@ -131,19 +136,36 @@ class HazelcastStore implements Store {
             }
             await(servers.size(), servers);
             admin = HazelcastProvider.connect(address(), BackendContext.of(System::nanoTime, Duration.ofSeconds(20)));
-            warmUp();
+            awaitWrites();
         } catch (Exception e) {
             stop();
             throw e;
         }
     }
 
-    /** A member's first answer of each kind may take seconds on a busy machine, and the kit does not wait that long. */
-    private void warmUp() {
+    /**
+     * Waits until every partition confirms a write. The members see each other before their backups work again, and a
+     * new member's first response of each kind can take seconds.
+     */
+    private void awaitWrites() throws InterruptedException {
         IMap<String, Row> rows = admin.getMap(HazelcastLocks.MAP);
-        for (int i = 0; i < 50; i++) {
-            rows.executeOnKey("warm-" + i, new Step.Acquire("warm", 1));
-            rows.executeOnKey("warm-" + i, new Step.Release("warm"));
+        long end = System.nanoTime() + RECOVERY.toNanos();
+        Set<Integer> confirmed = new HashSet<>();
+        for (int i = 0; confirmed.size() < Member.PARTITIONS; i++) {
+            String key = "probe-" + i;
+            try {
+                if (confirmed.add(admin.getPartitionService().getPartition(key).getPartitionId())) {
+                    for (Step<?> step : List.of(new Step.Acquire(key, 1), new Step.Release(key))) {
+                        rows.submitToKey(key, step).toCompletableFuture().get(CALL_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+                    }
+                }
+            } catch (ExecutionException | TimeoutException | HazelcastClientOfflineException e) {
+                if (System.nanoTime() - end > 0) {
+                    throw new IllegalStateException("the cluster does not confirm writes after " + RECOVERY, e);
+                }
+                confirmed.clear();
+                TimeUnit.MILLISECONDS.sleep(20);
+            }
         }
     }
 
@@ -152,7 +174,7 @@ class HazelcastStore implements Store {
     }
 
     private static void await(int members, List<Server> servers) throws InterruptedException {
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(120);
+        long end = System.nanoTime() + RECOVERY.toNanos();
         while (servers.stream().anyMatch(s -> s.sees != members)) {
             if (System.nanoTime() - end > 0 || servers.stream().anyMatch(s -> !s.process.isAlive())) {
                 throw new IllegalStateException("the members see "
@@ -291,6 +313,7 @@ class HazelcastStore implements Store {
                     yield () -> {
                         eachFromMembers(TcpProxy::heal);
                         await(servers.size(), servers);
+                        awaitWrites();
                     };
                 }
                 case DATA_LOST -> {
@@ -302,6 +325,7 @@ class HazelcastStore implements Store {
                             server.start(members());
                         }
                         await(servers.size(), servers);
+                        awaitWrites();
                     };
                 }
                 default -> throw new IllegalArgumentException(fault + " cannot be caused here");

@@ -16,6 +16,8 @@ import java.util.List;
  * members are reached.
  */
 final class Member {
+    static final int PARTITIONS = 31;
+
     private Member() {}
 
     public static void main(String[] arguments) throws Exception {
@@ -24,7 +26,7 @@ final class Member {
         config.setProperty("hazelcast.logging.type", "none");
         config.setProperty("hazelcast.phone.home.enabled", "false");
         config.setProperty("hazelcast.shutdownhook.enabled", "false");
-        config.setProperty("hazelcast.partition.count", "31");
+        config.setProperty("hazelcast.partition.count", String.valueOf(PARTITIONS));
         config.setProperty("hazelcast.operation.thread.count", "2");
         config.setProperty("hazelcast.socket.bind.any", "false");
         // Parts that find each other again become one soon.
