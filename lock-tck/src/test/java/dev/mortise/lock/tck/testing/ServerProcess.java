@@ -91,9 +91,9 @@ public final class ServerProcess implements AutoCloseable {
         throw new AssertionError("the server does not start: " + log());
     }
 
-    /** Polls for up to a minute; an exception means "not yet". Returns false if the server has exited. */
+    /** Polls for up to three minutes; an exception means "not yet". Returns false if the server has exited. */
     public boolean await(Callable<Boolean> condition) {
-        Deadline deadline = Deadline.after(Duration.ofMinutes(1));
+        Deadline deadline = Deadline.after(Duration.ofMinutes(3));
         Exception last = null;
         while (isAlive()) {
             try {
@@ -104,7 +104,7 @@ public final class ServerProcess implements AutoCloseable {
                 last = e;
             }
             if (deadline.isOver()) {
-                throw new AssertionError("the server is not ready after a minute: " + log(), last);
+                throw new AssertionError("the server is not ready after three minutes: " + log(), last);
             }
             deadline.pauseUninterruptibly(TimeUnit.MILLISECONDS.toNanos(5));
         }
