@@ -365,6 +365,10 @@ final class H2Dialect extends ServerDialect {
 
     private static final int NO_RIGHT = 90096;
 
+    private static final int EXCLUSIVE_MODE = 90135;
+
+    private static final int GENERAL_ERROR = 50000;
+
     /** A row with this key is there already. */
     static final int DUPLICATE = 23505;
 
@@ -386,6 +390,8 @@ final class H2Dialect extends ServerDialect {
         return switch (e.getErrorCode()) {
             // Connection broken, closed; database closed, closing; its file cannot be read or written.
             case 90067, 90007, 90098, 90121, 90028, 90031 -> true;
+            // A statement that races with a shutdown also fails with these.
+            case EXCLUSIVE_MODE, GENERAL_ERROR -> true;
             default -> state(e).startsWith("08");
         };
     }
@@ -443,6 +449,7 @@ final class H2Dialect extends ServerDialect {
                         + ", which this client requires: use the same version of Mortise in all clients, or"
                         + " use another schema";
             case 90097 -> "use a writable database";
+            case EXCLUSIVE_MODE -> "wait for the database to restart, or end exclusive mode with SET EXCLUSIVE 0";
             default ->
                 isBroken(e)
                         ? "check that the database exists, and that its server runs and responds at this address"
