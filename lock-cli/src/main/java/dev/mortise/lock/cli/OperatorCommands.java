@@ -24,9 +24,11 @@ final class OperatorCommands {
 
     private final LockClient client;
     private final ParseResult parsed;
+    private final ReadRetries retries;
 
-    private OperatorCommands(LockClient client, ParseResult parsed) {
+    private OperatorCommands(LockClient client, ParseResult parsed, ReadRetries retries) {
         this.client = client;
+        this.retries = retries;
         this.parsed = parsed;
     }
 
@@ -38,7 +40,7 @@ final class OperatorCommands {
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
         try (LockClient client =
                 LockClient.connect(store.isDefault ? store.uri : StoreFiles.existing(store.uri), store.options)) {
-            OperatorCommands commands = new OperatorCommands(client, parsed);
+            OperatorCommands commands = new OperatorCommands(client, parsed, new ReadRetries(store));
             return switch (verb) {
                 case "status" -> commands.status(name);
                 case "list" -> commands.list(name, limit);
@@ -67,8 +69,12 @@ final class OperatorCommands {
                         : "expected one lock name: mortise " + verb + " NAME");
     }
 
+    private Optional<Holder> holder(String name) {
+        return retries.read(() -> client.holder(name));
+    }
+
     private int status(String name) {
-        Holder holder = client.holder(name).orElse(null);
+        Holder holder = holder(name).orElse(null);
         if (parsed.hasMatchedOption("--json")) {
             Json.print(json(name, holder));
         } else if (holder == null) {
@@ -81,7 +87,7 @@ final class OperatorCommands {
     }
 
     private int list(String prefix, int limit) {
-        Map<String, Holder> found = client.holders(prefix, limit + 1);
+        Map<String, Holder> found = retries.read(() -> client.holders(prefix, limit + 1));
         List<Map.Entry<String, Holder>> shown =
                 found.entrySet().stream().limit(limit).toList();
         if (parsed.hasMatchedOption("--json")) {
@@ -113,7 +119,7 @@ final class OperatorCommands {
     private int breakLock(String name) throws Failure {
         String owner = parsed.matchedOptionValue("--owner", null);
         if (owner == null) {
-            owner = client.holder(name).map(Holder::owner).orElse(null);
+            owner = holder(name).map(Holder::owner).orElse(null);
         }
         Optional<Duration> freeWithin = owner == null ? Optional.empty() : client.revoke(name, owner);
         if (owner != null && freeWithin.isPresent()) {
@@ -124,7 +130,7 @@ final class OperatorCommands {
                                     + seconds(freeWithin.get()) + " s"));
             return 0;
         }
-        Optional<Holder> other = owner == null ? Optional.empty() : client.holder(name);
+        Optional<Holder> other = owner == null ? Optional.empty() : holder(name);
         if (other.isPresent()) {
             throw new Failure(
                     Failure.CONFLICT,
@@ -137,7 +143,7 @@ final class OperatorCommands {
 
     private int mark(String name) {
         DistributedLock lock = client.lock(name);
-        Optional<Instant> mark = lock.mark();
+        Optional<Instant> mark = retries.read(lock::mark);
         if (mark.isEmpty()) {
             System.out.println(Text.quoted(name) + " has no mark");
         } else if (parsed.hasMatchedOption("--reset")) {

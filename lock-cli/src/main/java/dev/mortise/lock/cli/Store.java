@@ -148,6 +148,10 @@ final class Store {
                 .map(ClientOptions.LEASE::parse);
     }
 
+    boolean setsCallTimeout() {
+        return parsed.options().containsKey(ClientOptions.CALL_TIMEOUT.name());
+    }
+
     /** The command's {@code MORTISE_STORE}: the same store, without any secret from the command line. */
     String forCommand() {
         return StoreFiles.absolute(inherited).text();
