@@ -10,16 +10,13 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Compares a module's public API with {@code released-api.txt}, a copy of the release's {@code public-api.txt}. The
- * copy lets the check run without git history.
+ * Compares a module's public API with {@code released-api.txt}, a copy of the latest release's {@code public-api.txt},
+ * which includes that of earlier releases. The copy lets the check run without git history.
  */
 final class ReleasedApi {
     private ReleasedApi() {}
 
     static void assertKept(Path module, List<String> current) throws IOException {
-        if (module.getParent().endsWith("integrations")) {
-            return; // These modules have had no release yet.
-        }
         assertThat(breaks(Files.readAllLines(module.resolve("released-api.txt")), current))
                 .as("changes to %s that break programs written against the release", module.getFileName())
                 .isEmpty();

@@ -1,6 +1,8 @@
 package dev.mortise.lock.cli.release;
 
+import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockBody;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.jdbc.JdbcTransactionLock;
@@ -15,6 +17,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -81,6 +84,7 @@ final class Application {
             case "release" -> leases.remove(name).release();
             case "detach" -> leases.remove(name).detach();
             case "holder" -> locks.holder(name).orElseThrow().token();
+            case "slot" -> runsSlot(name, Instant.ofEpochMilli(Long.parseLong(words[2])));
             case "append" -> appendTokens(Integer.parseInt(words[1]), Path.of(words[2]));
             case "fence" -> fence(name, Long.parseLong(words[2]));
             case "begin" -> lockInTransaction(name);
@@ -92,6 +96,14 @@ final class Application {
     private String keep(Optional<Lease> lease) {
         lease.ifPresent(held -> leases.put(held.name(), held));
         return lease.map(held -> String.valueOf(held.token())).orElse("refused");
+    }
+
+    /** Uses reflection, because this class is also compiled against the first release, which has no jobs. */
+    private Object runsSlot(String name, Instant slot) throws ReflectiveOperationException {
+        LockBody<RuntimeException> job = lease -> {};
+        return DistributedLock.class
+                .getMethod("tryRunOnce", Instant.class, LockBody.class)
+                .invoke(locks.lock(name), slot, job);
     }
 
     /** Rewrites the file under the lock, so that overlapping holders lose a line. */

@@ -23,21 +23,30 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The release and the current build share each store, as they do during a rolling upgrade or a rollback. */
-@Slow("compatibility with the release")
+/** Each release and the current build share each store, as they do during a rolling upgrade or a rollback. */
+@Slow("compatibility with the releases")
 @EnabledIfSystemProperty(
         named = "mortise.thorough",
         matches = "true",
-        disabledReason = "builds the release; run ./verify --thorough lock-cli")
+        disabledReason = "builds the releases; run ./verify --thorough lock-cli")
+@ParameterizedClass
+@ValueSource(strings = {MixedReleaseTest.FIRST, MixedReleaseTest.LATEST})
 class MixedReleaseTest {
+    static final String FIRST = "b0ef2bb";
+    static final String LATEST = "da8d26c";
+
     enum Kind {
         SQLITE,
         H2,
@@ -45,6 +54,8 @@ class MixedReleaseTest {
         POSTGRES_ADVISORY,
         MARIADB_TABLE,
         MARIADB_ADVISORY,
+        MYSQL_TABLE,
+        MYSQL_ADVISORY,
         REDIS,
         REDIS_SENTINEL,
         REDIS_CLUSTER,
@@ -53,23 +64,34 @@ class MixedReleaseTest {
         ZOOKEEPER
     }
 
-    /** The release issues no tickets on these. */
-    private static final Set<Kind> WITHOUT_TICKETS =
-            EnumSet.of(Kind.POSTGRES_ADVISORY, Kind.MARIADB_ADVISORY, Kind.REDLOCK, Kind.ETCD, Kind.ZOOKEEPER);
+    private static final Set<Kind> NEVER_TICKETS = EnumSet.of(Kind.REDLOCK, Kind.ZOOKEEPER);
+
+    /** The first release issues no tickets on these. */
+    private static final Set<Kind> LATER_TICKETS = EnumSet.of(Kind.POSTGRES_ADVISORY, Kind.MARIADB_ADVISORY, Kind.ETCD);
 
     @TempDir
     private static Path buildFolder;
 
     private static ReleasedBuild build;
+    private static boolean latest;
+
+    @Parameter
+    private String release;
 
     @TempDir
     private Path folder;
 
     private final List<AutoCloseable> servers = new ArrayList<>();
 
-    @BeforeAll
-    static void buildTheRelease() throws Exception {
-        build = ReleasedBuild.in(buildFolder);
+    @BeforeParameterizedClassInvocation
+    static void buildTheRelease(String release) throws Exception {
+        build = ReleasedBuild.in(buildFolder.resolve(release), release);
+        latest = release.equals(LATEST);
+    }
+
+    /** The first release has no MySQL. */
+    static Stream<Kind> kinds() {
+        return Stream.of(Kind.values()).filter(kind -> latest || !kind.name().startsWith("MYSQL"));
     }
 
     @AfterEach
@@ -79,18 +101,27 @@ class MixedReleaseTest {
         }
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"api", "tck", "redis", "redlock", "etcd", "zookeeper", "jdbc"})
-    void theApiBaselineIsThatOfTheRelease(String module) {
-        assertThat(Path.of("../lock-" + module, "released-api.txt"))
-                .hasSameTextualContentAs(build.sources().resolve("lock-" + module + "/public-api.txt"));
+    @Test
+    void theApiBaselinesIncludeTheRelease() throws IOException {
+        List<Path> released;
+        try (Stream<Path> files = Files.walk(build.sources(), 3)) {
+            released = files.filter(file -> file.endsWith("public-api.txt")).toList();
+        }
+        assertThat(released).hasSize(latest ? 11 : 7);
+        for (Path file : released) {
+            Path baseline =
+                    Path.of("..").resolve(build.sources().relativize(file)).resolveSibling("released-api.txt");
+            assertThat(Files.readAllLines(baseline))
+                    .as("%s against %s", baseline, release)
+                    .containsAll(Files.readAllLines(file));
+        }
     }
 
     @ParameterizedTest
-    @EnumSource
+    @MethodSource("kinds")
     void bothReleasesShareAStore(Kind kind) throws Exception {
         List<String> store = start(kind);
-        boolean tickets = !WITHOUT_TICKETS.contains(kind);
+        boolean tickets = !NEVER_TICKETS.contains(kind) && (latest || !LATER_TICKETS.contains(kind));
         boolean database = store.get(0).startsWith("jdbc:");
         if (database && kind != Kind.SQLITE) {
             createReleasedTables(store.get(0));
@@ -108,8 +139,11 @@ class MixedReleaseTest {
             if (database) {
                 assertThat(old.call("fence resource 100")).isEqualTo("accepted");
             }
+            if (latest) {
+                assertThat(old.call("slot job 1000")).isEqualTo("true");
+            }
             if (tickets) {
-                detached = old.number("acquire cart");
+                detached = old.number(latest ? "reserve cart" : "acquire cart");
                 ticket = old.call("detach cart");
             }
         }
@@ -128,8 +162,11 @@ class MixedReleaseTest {
                     assertThat(old.number("adopt seat " + current.call("detach seat")))
                             .as("a ticket with a deadline")
                             .isGreaterThan(reserved);
-                } else if (kind != Kind.REDLOCK && kind != Kind.ZOOKEEPER) {
+                } else if (!NEVER_TICKETS.contains(kind)) {
                     waitsThroughAHandover(old, current);
+                }
+                if (latest) {
+                    shareAJob(old, current);
                 }
                 excludes(old, current);
                 excludes(current, old);
@@ -162,6 +199,13 @@ class MixedReleaseTest {
         adopted = adopts(current, current.call("detach cart"), adopted);
         assertThat(current.call("release cart")).isEqualTo("true");
         assertThat(Long.parseLong(old.response())).isGreaterThan(adopted);
+    }
+
+    private static void shareAJob(ApplicationProcess old, ApplicationProcess current) throws IOException {
+        assertThat(current.call("slot job 1000")).as("the stored slot").isEqualTo("false");
+        assertThat(current.call("slot job 2000")).isEqualTo("true");
+        assertThat(old.call("slot job 2000")).isEqualTo("false");
+        assertThat(old.call("slot job 3000")).isEqualTo("true");
     }
 
     private static void excludes(ApplicationProcess holder, ApplicationProcess rival) throws IOException {
@@ -228,6 +272,8 @@ class MixedReleaseTest {
                 List.of(own(new PostgresServer()).url(), "user=test", strategy);
             case MARIADB_TABLE, MARIADB_ADVISORY ->
                 List.of(own(new MariaDbServer()).url("test"), "user=test", strategy);
+            case MYSQL_TABLE, MYSQL_ADVISORY ->
+                List.of(own(MariaDbServer.mySql(Map.of())).url("test"), "user=test", strategy);
             case REDIS -> List.of("redis://" + redis());
             case REDIS_SENTINEL ->
                 List.of(own(new RedisSentinels(1, null, null)).uri().orElseThrow());

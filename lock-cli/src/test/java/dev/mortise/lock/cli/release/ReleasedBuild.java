@@ -5,9 +5,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** The release, built from git history, and {@link Application} compiled against it. */
+/** A release, built from git history, and {@link Application} compiled against it. */
 final class ReleasedBuild {
-    private static final String COMMIT = "b0ef2bb";
     private static final Path CHECKOUT = Path.of("..").toAbsolutePath().normalize();
 
     private final Path folder;
@@ -16,17 +15,17 @@ final class ReleasedBuild {
         this.folder = folder;
     }
 
-    static ReleasedBuild in(Path folder) throws IOException, InterruptedException {
-        ReleasedBuild build = new ReleasedBuild(folder);
+    static ReleasedBuild in(Path folder, String commit) throws IOException, InterruptedException {
+        ReleasedBuild build = new ReleasedBuild(Files.createDirectories(folder));
         build.run(
-                "commit " + COMMIT + " is needed; use a full clone, or run: git fetch --unshallow",
+                "commit " + commit + " is needed; use a full clone, or run: git fetch --unshallow",
                 "git",
                 "-C",
                 CHECKOUT.toString(),
                 "archive",
                 "-o",
                 folder.resolve("release.tar").toString(),
-                COMMIT);
+                commit);
         build.run("cannot unpack the release", "tar", "xf", "release.tar");
         build.run(
                 "cannot build the release",
