@@ -11,6 +11,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
@@ -104,10 +105,11 @@ public final class StoreAddress {
         return parsed;
     }
 
-    /** The store, with each password file replaced by its content. */
+    /** The store, with each password file replaced by its content. {@link StoreUri#currentSecret} reads it again. */
     public StoreUri withSecrets() {
         String rest = text;
         Map<String, String> all = new TreeMap<>(options);
+        Map<String, Supplier<String>> sources = new TreeMap<>();
         for (String secret : secrets) {
             String option = secret + FILE;
             String file = parsed.options().get(option);
@@ -120,10 +122,12 @@ public final class StoreAddress {
                 throw new IllegalArgumentException("both " + secret + " and " + option + " are given; remove one");
             }
             all.remove(option);
-            all.put(secret, TextFile.readSecret(option, file));
+            SecretFile source = new SecretFile(option, file);
+            sources.put(secret, source);
+            all.put(secret, source.last());
             rest = UriText.of(rest).without(option::equals).text();
         }
-        return StoreUri.parse(rest, all);
+        return StoreUri.parse(rest, all).withSecretSources(sources);
     }
 
     private Optional<BackendProvider> provider(String scheme) {

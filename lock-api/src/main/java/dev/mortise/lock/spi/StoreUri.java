@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -41,6 +42,7 @@ public final class StoreUri {
     private final String path;
     private final Map<String, String> options;
     private final String verbatim;
+    private final Map<String, Supplier<String>> secretSources;
 
     private StoreUri(
             String scheme,
@@ -49,7 +51,8 @@ public final class StoreUri {
             List<Host> hosts,
             String path,
             Map<String, String> options,
-            String verbatim) {
+            String verbatim,
+            Map<String, Supplier<String>> secretSources) {
         this.scheme = scheme;
         this.user = user;
         this.password = password;
@@ -57,6 +60,7 @@ public final class StoreUri {
         this.path = path;
         this.options = Collections.unmodifiableMap(options);
         this.verbatim = verbatim;
+        this.secretSources = Map.copyOf(secretSources);
     }
 
     /** One server: a name or address, and a port if one was given. Immutable. */
@@ -110,7 +114,7 @@ public final class StoreUri {
             if (!SCHEME.matcher(database).matches()) {
                 throw bad("a JDBC URL starts with jdbc: and the database, as in jdbc:sqlite:file");
             }
-            return new StoreUri("jdbc:" + database, user, password, List.of(), "", options, uri);
+            return new StoreUri("jdbc:" + database, user, password, List.of(), "", options, uri, Map.of());
         }
         if (!uri.startsWith("//", colon + 1)) {
             // Before an @, the supposed scheme may be the start of a login.
@@ -167,7 +171,7 @@ public final class StoreUri {
                 }
             }
         }
-        return new StoreUri(scheme, user, password, hosts, path, options, uri);
+        return new StoreUri(scheme, user, password, hosts, path, options, uri, Map.of());
     }
 
     private static List<Host> hosts(String text) {
@@ -288,6 +292,24 @@ public final class StoreUri {
         return Optional.ofNullable(password);
     }
 
+    /**
+     * The present value of {@code password} or of another secret option. Call it for each new connection or login: a
+     * secret that was given as a file is read again, so that it can be rotated. If the file cannot be read, this returns
+     * the last value.
+     */
+    public Optional<String> currentSecret(String name) {
+        Supplier<String> source = secretSources.get(name);
+        if (source != null) {
+            return Optional.of(source.get());
+        }
+        return name.equals("password") ? password() : Optional.ofNullable(options.get(name));
+    }
+
+    /** A copy whose {@link #currentSecret} uses these thread-safe sources, by the name of the secret. */
+    public StoreUri withSecretSources(Map<String, Supplier<String>> sources) {
+        return new StoreUri(scheme, user, password, hosts, path, options, verbatim, sources);
+    }
+
     /** The servers in the order given; empty for JDBC and for a URI without any. */
     public List<Host> hosts() {
         return hosts;
@@ -319,7 +341,7 @@ public final class StoreUri {
         if (fewer.equals(options)) {
             return this;
         }
-        return new StoreUri(scheme, user, password, hosts, path, fewer, verbatim);
+        return new StoreUri(scheme, user, password, hosts, path, fewer, verbatim, secretSources);
     }
 
     /** For people and logs: without user, password and options; a JDBC URL ends before its first {@code ?} or {@code ;}. */
