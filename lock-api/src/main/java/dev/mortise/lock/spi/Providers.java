@@ -102,18 +102,22 @@ public final class Providers {
         if (provider == null) {
             throw new IllegalArgumentException("no store for the scheme " + Claim.printable(scheme) + "; found: "
                     + (byScheme.isEmpty() ? "none" : String.join(", ", byScheme.keySet()))
-                    + "; add the module that provides it, such as " + moduleHint(scheme)
+                    + "; " + remedy(scheme)
                     + (failed.isEmpty() ? "" : "; failed to load: " + String.join("; ", failed)));
         }
         return provider;
     }
 
-    private static String moduleHint(String scheme) {
+    private static String remedy(String scheme) {
+        String add = "add the module that provides it, such as dev.mortise:lock-";
+        if (scheme.matches("jdbc:(sqlite|h2|postgresql|mariadb|mysql)")) {
+            return add + "jdbc";
+        }
         return Stream.of("redis", "redlock", "etcd", "zookeeper")
                 .filter(scheme::startsWith)
-                .map(store -> "dev.mortise:lock-" + store)
+                .map(store -> add + store)
                 .findFirst()
-                .orElse("dev.mortise:lock-jdbc for jdbc:sqlite and jdbc:postgresql");
+                .orElse("Mortise has none for it: use a supported store, or add the module of a third-party backend");
     }
 
     /**

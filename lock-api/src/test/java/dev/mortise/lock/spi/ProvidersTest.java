@@ -144,6 +144,18 @@ class ProvidersTest {
     }
 
     @Test
+    void onlyAModuleThatServesTheSchemeIsRecommended() {
+        try (TestProviders none = TestProviders.of()) {
+            assertThatThrownBy(() -> Providers.find().of("jdbc:mysql")).hasMessageContaining("dev.mortise:lock-jdbc");
+            for (String scheme : List.of("jdbc:oracle", "consul")) {
+                assertThatThrownBy(() -> Providers.find().of(scheme))
+                        .hasMessageContaining("Mortise has none")
+                        .hasMessageNotContaining("dev.mortise:");
+            }
+        }
+    }
+
+    @Test
     void withoutAnyModuleTheRefusalSaysThatNoneWasFound() {
         try (TestProviders none = TestProviders.of()) {
             assertThatThrownBy(() -> Providers.find().of("quorum"))
