@@ -211,6 +211,22 @@
         <artifactId>HikariCP</artifactId>
         <version>6.3.3</version>
       </dependency>
+      <!-- Tests only: other pools that applications lend to lock-jdbc. -->
+      <dependency>
+        <groupId>org.apache.tomcat</groupId>
+        <artifactId>tomcat-jdbc</artifactId>
+        <version>10.1.48</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.commons</groupId>
+        <artifactId>commons-dbcp2</artifactId>
+        <version>2.13.0</version>
+      </dependency>
+      <dependency>
+        <groupId>com.mchange</groupId>
+        <artifactId>c3p0</artifactId>
+        <version>0.11.2</version>
+      </dependency>
       <!-- Redisson and etcd's client bring different ones, which Maven would mix. -->
       <dependency>
         <groupId>io.netty</groupId>

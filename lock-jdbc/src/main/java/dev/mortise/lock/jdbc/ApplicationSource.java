@@ -22,13 +22,12 @@ final class ApplicationSource implements ServerDialect.Source {
             "the DataSource gave no connection",
             "check that the database runs and the pool has a free connection; locks are safest on a pool of their own");
     private final DataSource dataSource;
-    private final String product;
+    private volatile String product = "";
 
     /** Connects at once, to learn which database it is. */
     ApplicationSource(DataSource dataSource, Duration callTimeout) {
         this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
         try (Connection connection = connect(Math.max(FIRST.toNanos(), callTimeout.toNanos()))) {
-            product = connection.getMetaData().getDatabaseProductName();
             if (SEVERAL_HOSTS
                     .matcher(String.valueOf(connection.getMetaData().getURL()))
                     .matches()) {
@@ -48,7 +47,6 @@ final class ApplicationSource implements ServerDialect.Source {
         }
     }
 
-    /** As the driver names it. */
     String product() {
         return product;
     }
@@ -73,6 +71,9 @@ final class ApplicationSource implements ServerDialect.Source {
         try {
             // A lazy proxy chooses its connection at the first statement, which must be on this thread.
             connection.createStatement().close();
+            if (product.isEmpty()) {
+                product = Drivers.product(connection);
+            }
             return connection;
         } catch (SQLException | RuntimeException e) {
             try (connection) {
@@ -83,13 +84,14 @@ final class ApplicationSource implements ServerDialect.Source {
 
     /** Borrows a second connection while this one is out, and compares the driver's own objects. */
     @Override
-    public boolean isExclusive(Connection connection, String driverType) {
-        Object physical = Drivers.unwrap(connection, driverType);
+    public boolean isExclusive(Connection connection) {
+        Object physical = Drivers.physical(connection);
         if (physical == null) {
             return false;
         }
         try (Connection other = connect(SECOND.toNanos())) {
-            return Drivers.unwrap(other, driverType) != physical;
+            Object second = Drivers.physical(other);
+            return second != physical;
         } catch (SQLException e) {
             // The pool is exhausted, so it does not lend a connection twice.
             return true;

@@ -68,7 +68,9 @@ final class Connected {
      */
     <T> List<T> query(String sql, Reader<T> reader, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
-        try (ResultSet rows = statement.executeQuery()) {
+        // Not executeQuery, with which Connector/J refuses INSERT … RETURNING.
+        execute(statement);
+        try (ResultSet rows = statement.getResultSet()) {
             List<T> read = read(rows, reader);
             requireNoWarning(statement);
             return read;
@@ -85,7 +87,7 @@ final class Connected {
         try (PreparedStatement statement =
                 session.connection().prepareStatement(sql, Statement.RETURN_GENERATED_KEYS)) {
             bind(statement, parameters);
-            int changed = statement.executeUpdate();
+            int changed = session.request(statement::executeUpdate);
             requireNoWarning(statement);
             if (changed == 0) {
                 return null;
@@ -102,7 +104,8 @@ final class Connected {
     /** How many rows it found to change. */
     int update(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
-        int found = statement.executeUpdate();
+        execute(statement);
+        int found = statement.getUpdateCount();
         requireNoWarning(statement);
         return found;
     }
@@ -115,7 +118,7 @@ final class Connected {
     List<List<Object[]>> queries(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
         List<List<Object[]>> answers = new ArrayList<>();
-        for (boolean rowsCome = statement.execute();
+        for (boolean rowsCome = execute(statement);
                 rowsCome || statement.getUpdateCount() >= 0;
                 rowsCome = statement.getMoreResults()) {
             if (!rowsCome) {
@@ -135,6 +138,12 @@ final class Connected {
         }
         requireNoWarning(statement);
         return answers;
+    }
+
+    /** Returns whether the first result has rows. */
+    private boolean execute(PreparedStatement statement) throws SQLException {
+        boolean rows = session.request(statement::execute);
+        return session.hasPreamble() ? statement.getMoreResults() : rows;
     }
 
     private static void requireNoWarning(Statement statement) throws SQLException {

@@ -79,8 +79,8 @@ interface Dialect {
     /** Whether the session that failed so is of no use any more, and others of the same age perhaps neither. */
     boolean isBroken(SQLException e);
 
-    /** Whether the server has become read-only, as a former primary does in a switchover. */
-    default boolean isDemoted(SQLException e) {
+    /** Whether the server has become read-only, as a former primary does, or cannot reach its standby. */
+    default boolean isInFailover(SQLException e) {
         return false;
     }
 
@@ -199,6 +199,10 @@ interface Dialect {
     /** A statement and its parameters. */
     record Query(String sql, List<?> parameters) {}
 
+    interface Request<T> {
+        T send() throws SQLException;
+    }
+
     /** One connection. Used by one thread at a time. */
     interface Session {
         Connection connection();
@@ -220,6 +224,16 @@ interface Dialect {
         /** The statement, so that the database itself gives it up before that, where its text can say so. */
         default String limited(String sql) {
             return sql;
+        }
+
+        /** Whether {@link #limited} puts a statement of its own first, whose result must be skipped. */
+        default boolean hasPreamble() {
+            return false;
+        }
+
+        /** Sends one request, and reads its response. */
+        default <T> T request(Request<T> request) throws SQLException {
+            return request.send();
         }
 
         /**

@@ -1,9 +1,13 @@
 package dev.mortise.lock.jdbc;
 
 import java.sql.Connection;
+import java.sql.DatabaseMetaData;
 import java.sql.Driver;
+import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.util.Iterator;
+import java.util.List;
 import java.util.ServiceConfigurationError;
 import java.util.ServiceLoader;
 import java.util.stream.Stream;
@@ -11,6 +15,11 @@ import org.jspecify.annotations.Nullable;
 
 /** Finds JDBC drivers, and reaches their own connections. */
 final class Drivers {
+    static final String POSTGRES = "org.postgresql.PGConnection";
+    private static final String MARIADB = "org.mariadb.jdbc.Connection";
+    private static final String MYSQL = "com.mysql.cj.jdbc.JdbcConnection";
+    private static final String H2 = "org.h2.jdbc.JdbcConnection";
+
     private Drivers() {}
 
     /**
@@ -47,27 +56,64 @@ final class Drivers {
                 broken);
     }
 
-    /** The driver's own connection behind any wrappers, or null. Drivers are known only at run time, so by name. */
-    static @Nullable Object unwrap(Connection connection, String type) {
+    /** The server's product. MariaDB and MySQL work with each other's drivers, so the driver's own answer is not enough. */
+    static String product(Connection connection) throws SQLException {
+        DatabaseMetaData database = connection.getMetaData();
+        String product = database.getDatabaseProductName();
+        if (!product.equals("MySQL")) {
+            return product;
+        }
+        // A proxy announces a version of its own.
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT @@version")) {
+            return row.next() && row.getString(1).contains("MariaDB") ? "MariaDB" : product;
+        }
+    }
+
+    /** The driver's own connection behind any wrappers, or null if the driver is unknown. */
+    static @Nullable Connection physical(Connection connection) {
+        for (String type : List.of(POSTGRES, MARIADB, MYSQL, H2)) {
+            if (unwrap(connection, type) instanceof Connection own) {
+                return own;
+            }
+        }
+        return null;
+    }
+
+    /** The session id that MariaDB or MySQL announced at connect, or null if the driver is unknown. */
+    static @Nullable Long announcedId(Connection connection) {
+        Object id = call(connection, MARIADB, "getThreadId");
+        return (Long) (id != null ? id : call(connection, MYSQL, "getId"));
+    }
+
+    /** Drivers and pools are known only at run time, so their types are named. */
+    private static @Nullable Object unwrap(Connection connection, String type) {
         try {
-            return connection.unwrap(Class.forName(type, false, Drivers.class.getClassLoader()));
-        } catch (ClassNotFoundException | SQLException e) {
+            return connection.unwrap(load(type));
+        } catch (ClassNotFoundException | SQLException | RuntimeException e) {
+            // c3p0 throws NullPointerException for a connection that it has discarded.
             return null;
         }
     }
 
-    /** Calls a method of the driver's public API that takes only ints. Returns null if this is another driver. */
-    static @Nullable Object call(Connection connection, String type, String method, Integer... arguments) {
-        Object own = unwrap(connection, type);
-        Class<?>[] types = Stream.of(arguments).map(any -> int.class).toArray(Class<?>[]::new);
+    /** Calls a public method of the object of this type behind the connection. Returns null if there is none. */
+    static @Nullable Object call(Connection connection, String type, String method, Object... primitives) {
+        return invoke(unwrap(connection, type), type, method, primitives);
+    }
+
+    /** Returns null if the target is null or the call fails. */
+    static @Nullable Object invoke(@Nullable Object target, String type, String method, Object... primitives) {
+        Class<?>[] types = Stream.of(primitives)
+                .map(each -> each instanceof Boolean ? boolean.class : int.class)
+                .toArray(Class<?>[]::new);
         try {
-            return own == null
-                    ? null
-                    : Class.forName(type, false, Drivers.class.getClassLoader())
-                            .getMethod(method, types)
-                            .invoke(own, (Object[]) arguments);
-        } catch (ReflectiveOperationException e) {
+            return target == null ? null : load(type).getMethod(method, types).invoke(target, primitives);
+        } catch (ReflectiveOperationException | IllegalArgumentException e) {
             return null;
         }
+    }
+
+    private static Class<?> load(String type) throws ClassNotFoundException {
+        return Class.forName(type, false, Drivers.class.getClassLoader());
     }
 }

@@ -30,7 +30,7 @@ final class Failures {
                 || error instanceof SQLRecoverableException
                 || dialect.isBusy(error)
                 || dialect.isBroken(error)
-                || dialect.isDemoted(error);
+                || dialect.isInFailover(error);
     }
 
     /** A timeout inside the client, such as a wait for a free connection. */

@@ -254,26 +254,40 @@ final class H2Dialect extends ServerDialect {
     }
 
     private final class H2Session extends PlainSession {
+        private static final String ISOLATE = "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL ";
+
         /** How long what follows may take. */
         private long left = 1;
 
         /** How long a statement waits for a row, in milliseconds; 0 if that is not known. */
         private int waits;
 
-        /** As it was when it was borrowed. */
-        private int waited;
+        /** As it was when it was borrowed; negative if unknown. */
+        private int waited = -1;
 
-        private int isolated = Connection.TRANSACTION_READ_COMMITTED;
+        private String level = "";
         private boolean hangs;
 
+        /** Orders the close after a call that has timed out, which would otherwise use a returned connection. */
+        private final Object turn = new Object();
+
+        private boolean closed;
+
         H2Session(Connection connection) {
-            super(connection, source.own());
+            super(connection, H2Dialect.this);
         }
 
         @Override
         public <T> T run(Callable<T> call) throws SQLException {
             try {
-                return shielded(left, call);
+                return shielded(left, () -> {
+                    synchronized (turn) {
+                        if (closed) {
+                            throw new SQLException("the session is closed", "08003");
+                        }
+                        return call.call();
+                    }
+                });
             } catch (SQLException e) {
                 hangs = e.getCause() instanceof TimeoutException;
                 throw e;
@@ -291,19 +305,24 @@ final class H2Dialect extends ServerDialect {
                     throw transactionOpen(null);
                 }
                 waited = row.getInt(2);
-                isolated = switch (row.getString(3)) {
-                    case "READ UNCOMMITTED" -> Connection.TRANSACTION_READ_UNCOMMITTED;
-                    case "READ COMMITTED" -> Connection.TRANSACTION_READ_COMMITTED;
-                    case "SERIALIZABLE" -> Connection.TRANSACTION_SERIALIZABLE;
-                    default -> Connection.TRANSACTION_REPEATABLE_READ;
-                };
+                level = row.getString(3);
             }
         }
 
         @Override
         void borrow() throws SQLException {
             super.borrow();
-            isolate(isolated);
+            if (!level.equals("READ COMMITTED")) {
+                change(ISOLATE + "READ COMMITTED", ISOLATE + level);
+            }
+        }
+
+        @Override
+        void restore() throws SQLException {
+            if (waited >= 0 && waits != 0) {
+                waitFor(waited);
+            }
+            super.restore();
         }
 
         @Override
@@ -313,16 +332,14 @@ final class H2Dialect extends ServerDialect {
             int millis =
                     (int) Long.highestOneBit(Math.max(1, Math.min(TableConnections.LONGEST_WAIT, nanos / 2_000_000)));
             if (millis != waits) {
-                run(() -> waitFor(millis));
                 waits = millis;
+                run(() -> waitFor(millis));
             }
         }
 
         private boolean waitFor(int millis) throws SQLException {
-            try (Statement statement = connection.createStatement()) {
-                statement.execute("SET LOCK_TIMEOUT " + millis);
-                return true;
-            }
+            execute("SET LOCK_TIMEOUT " + millis);
+            return true;
         }
 
         @Override
@@ -341,15 +358,11 @@ final class H2Dialect extends ServerDialect {
         @Override
         public void close(Runnable first) {
             Future<?> closing = THREADS.submit(() -> {
-                first.run();
-                try {
-                    if (waited > 0 && waits != 0) {
-                        waitFor(waited);
-                    }
-                } catch (SQLException e) {
-                    System.getLogger(H2Dialect.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+                synchronized (turn) {
+                    closed = true;
+                    first.run();
+                    super.close();
                 }
-                super.close();
             });
             try {
                 if (!hangs) {

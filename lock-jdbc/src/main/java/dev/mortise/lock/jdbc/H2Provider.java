@@ -61,12 +61,14 @@ public final class H2Provider implements BackendProvider {
     static final class Url implements ServerDialect.Source {
         private final String store;
         private final String url;
+        private final StoreUri uri;
         private final Properties properties = new Properties();
 
         /** An open connection keeps other processes from a database in a file. */
         private final Connector connector = new Connector(Duration.ZERO);
 
         Url(StoreUri uri, Duration callTimeout) {
+            this.uri = uri;
             store = uri.toString();
             String form = "jdbc:h2:tcp://host/database?option=value;SETTING=value";
             UriText checked = JdbcUrls.checked(uri, form);
@@ -120,8 +122,11 @@ public final class H2Provider implements BackendProvider {
         @Override
         public Connection connect(long nanos) throws SQLException {
             Driver driver = Drivers.find("org.h2.", SCHEME + ":", "H2", "com.h2database:h2");
+            Properties current = new Properties();
+            current.putAll(properties);
+            uri.currentSecret("password").ifPresent(password -> current.setProperty("password", password));
             try {
-                return connector.connect(driver, url, properties, nanos);
+                return connector.connect(driver, url, current, nanos);
             } catch (Refusal e) {
                 throw e;
             } catch (SQLException e) {

@@ -112,7 +112,8 @@ final class InnoDbTransactionLock {
                 execute(
                         transaction,
                         "SET SESSION innodb_lock_wait_timeout = @mortise_row_wait,"
-                                + " SESSION lock_wait_timeout = @mortise_table_wait");
+                                + " SESSION lock_wait_timeout = @mortise_table_wait,"
+                                + " @mortise_row_wait = NULL, @mortise_table_wait = NULL");
             }
         }
     }

@@ -21,7 +21,8 @@ record Listing(String query) {
 
     /** @param name the name column as an expression that compares byte by byte */
     static Listing of(String table, String now, String name, String text, String limit) {
-        return new Listing("SELECT format, strategy, owner, token, lease_ms, until_ms - " + now + ", name FROM " + table
+        return new Listing("SELECT format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, name FROM "
+                + table
                 + " WHERE " + name + " >= " + text + " AND " + name + " < " + text + " AND " + Dialect.isLockRow("")
                 + " AND owner IS NOT NULL AND until_ms > " + now + " ORDER BY name " + limit);
     }

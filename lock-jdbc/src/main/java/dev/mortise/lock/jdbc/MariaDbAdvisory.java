@@ -54,7 +54,7 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
         Session session = super.open(again, nanos);
         boolean kept = false;
         try {
-            long id = NamedSession.directId(session.connection(), DRIVER_TYPE, "getThreadId");
+            long id = NamedSession.directId(session.connection());
             Session own = new NamedSession(session, id, prepare(session.connection()));
             kept = true;
             return own;

@@ -34,8 +34,6 @@ class MariaDbDialect extends ServerDialect {
     static final Guarantees NOT_DURABLE =
             Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    static final String DRIVER_TYPE = "org.mariadb.jdbc.Connection";
-
     private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
 
     /** Between the statements of a request. */
@@ -47,9 +45,11 @@ class MariaDbDialect extends ServerDialect {
     /**
      * Of each statement: its time zone, that assignments run from left to right (which SIMULTANEOUS_ASSIGNMENT, a part of
      * ORACLE, changes), that it may answer all rows, and how long it waits for rows and tables, in seconds.
+     * NO_BACKSLASH_ESCAPES must stay as it is: the driver quotes the next statement by the mode of the last response.
      */
     private static final String SETTINGS =
-            "time_zone='+00:00', sql_mode='STRICT_ALL_TABLES', sql_select_limit=18446744073709551615,"
+            "time_zone='+00:00', sql_mode=IF(FIND_IN_SET('NO_BACKSLASH_ESCAPES', @@sql_mode),"
+                    + " 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES', 'STRICT_ALL_TABLES'), sql_select_limit=18446744073709551615,"
                     + " innodb_lock_wait_timeout=1, lock_wait_timeout=1";
 
     /** The longest wait for a lock, in milliseconds. */
@@ -62,7 +62,7 @@ class MariaDbDialect extends ServerDialect {
     private volatile @Nullable String database;
 
     private volatile @Nullable MariaDbSql texts;
-    private volatile boolean durable = true;
+    private final AbandonedSessions abandoned = new AbandonedSessions();
 
     /** The variable that tells the isolation. */
     private volatile String isolation = "tx_isolation";
@@ -100,7 +100,7 @@ class MariaDbDialect extends ServerDialect {
 
     @Override
     public Guarantees guarantees() {
-        return durable ? whenDurable : whenNot;
+        return isDurable() ? whenDurable : whenNot;
     }
 
     // ---- Connections ---------------------------------------------------------------------------------------------
@@ -124,18 +124,20 @@ class MariaDbDialect extends ServerDialect {
     Map<String, String> checkServer(Connection connection, long end) throws SQLException {
         Map<String, String> is = new TreeMap<>();
         try (Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(limited(
-                        "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.SESSION_VARIABLES"
-                                + " WHERE VARIABLE_NAME IN ('VERSION', 'WSREP_ON', 'READ_ONLY', 'INNODB_READ_ONLY',"
-                                + " 'TX_READ_ONLY', 'TRANSACTION_READ_ONLY', 'INNODB_FLUSH_LOG_AT_TRX_COMMIT',"
-                                + " 'INNODB_DOUBLEWRITE', 'INNODB_FLUSH_METHOD', 'DEBUG_NO_SYNC', 'LOG_BIN',"
-                                + " 'SYNC_BINLOG', 'BINLOG_FORMAT', 'TX_ISOLATION', 'TRANSACTION_ISOLATION',"
-                                + " 'AUTOCOMMIT')"
-                                + " UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS"
-                                + " WHERE VARIABLE_NAME IN ('SLAVE_RUNNING', 'SLAVES_RUNNING')"
-                                + " UNION ALL SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
-                                + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)",
-                        millis(end)))) {
+                ResultSet rows = query(
+                        statement,
+                        limited(
+                                "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.SESSION_VARIABLES"
+                                        + " WHERE VARIABLE_NAME IN ('VERSION', 'WSREP_ON', 'READ_ONLY', 'INNODB_READ_ONLY',"
+                                        + " 'TX_READ_ONLY', 'TRANSACTION_READ_ONLY', 'INNODB_FLUSH_LOG_AT_TRX_COMMIT',"
+                                        + " 'INNODB_DOUBLEWRITE', 'INNODB_FLUSH_METHOD', 'DEBUG_NO_SYNC', 'LOG_BIN',"
+                                        + " 'SYNC_BINLOG', 'BINLOG_FORMAT', 'TX_ISOLATION', 'TRANSACTION_ISOLATION',"
+                                        + " 'AUTOCOMMIT', 'SERVER_ID')"
+                                        + " UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS"
+                                        + " WHERE VARIABLE_NAME IN ('SLAVE_RUNNING', 'SLAVES_RUNNING')"
+                                        + " UNION ALL SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
+                                        + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)",
+                                millis(end)))) {
             while (rows.next()) {
                 is.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
             }
@@ -144,11 +146,38 @@ class MariaDbDialect extends ServerDialect {
         return is;
     }
 
+    /** Connector/J's executeQuery refuses SET STATEMENT. */
+    private static ResultSet query(Statement statement, String sql) throws SQLException {
+        statement.execute(sql);
+        return statement.getResultSet();
+    }
+
+    private void requireReadsOnPrimary(Connection connection, @Nullable String primary, long end) throws SQLException {
+        String sql = MariaDbSql.onPrimary("SELECT @@server_id AS id");
+        try (Statement statement = connection.createStatement();
+                ResultSet row = query(statement, source.own() ? sql : limited(sql, millis(end)))) {
+            if (row.next() && primary != null && !primary.equals(row.getString(1))) {
+                throw new Refusal(
+                        "a proxy sends SELECT … FOR UPDATE to another server than the writes",
+                        "route such reads to the primary, or connect to it directly",
+                        null);
+            }
+        }
+    }
+
+    @Override
+    final void requireNoBacklog(Connection connection) throws SQLException {
+        abandoned.requireNoneCommitting(connection);
+    }
+
     @Override
     final void probe(Connection connection, boolean again, long end) throws SQLException {
         Map<String, String> is = checkServer(connection, end);
         if (source.own()) {
             settle(connection, is);
+        }
+        if (!again) {
+            requireReadsOnPrimary(connection, is.get("SERVER_ID"), end);
         }
         boolean flushes = Set.of("1", "3").contains(is.getOrDefault("INNODB_FLUSH_LOG_AT_TRX_COMMIT", "1"))
                 && !off(is, "INNODB_DOUBLEWRITE")
@@ -157,7 +186,11 @@ class MariaDbDialect extends ServerDialect {
                 && !on(is, "DEBUG_NO_SYNC");
         // What the binary log lacks after a crash of the machine is undone.
         boolean logs = !on(is, "LOG_BIN") || is.getOrDefault("SYNC_BINLOG", "0").equals("1");
-        declare(flushes && logs, again);
+        declare(
+                flushes && logs,
+                again,
+                "innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite"
+                        + " is off, or there is a binary log and sync_binlog is not 1");
         isolation = is.containsKey("TRANSACTION_ISOLATION") ? "transaction_isolation" : "tx_isolation";
         if (texts == null) {
             String found = database == null ? is.get("DATABASE") : database;
@@ -200,7 +233,7 @@ class MariaDbDialect extends ServerDialect {
         if (!version.contains("MariaDB")
                 || !numbers.matches()
                 || Integer.parseInt(numbers.group(1)) * 100 + Integer.parseInt(numbers.group(2)) < 1006) {
-            throw new Refusal("the server is " + version, "use MariaDB 10.6 or later, or jdbc:mysql: for MySQL", null);
+            throw new Refusal("the server is " + version, "use MariaDB 10.6 or later", null);
         }
         requireSettings(is);
     }
@@ -256,25 +289,6 @@ class MariaDbDialect extends ServerDialect {
                 .contains(is.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
     }
 
-    private void declare(boolean nowDurable, boolean again) throws Refusal {
-        if (!again) {
-            durable = nowDurable;
-            if (!nowDurable) {
-                System.getLogger(MariaDbDialect.class.getName())
-                        .log(
-                                System.Logger.Level.WARNING,
-                                store() + ": innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite"
-                                        + " is off, or there is a binary log and sync_binlog is not 1, so a"
-                                        + " crash may restore released locks and lose held ones");
-            }
-        } else if (durable && !nowDurable) {
-            throw new Refusal(
-                    "innodb_flush_log_at_trx_commit or sync_binlog was changed since this client was opened",
-                    "set them to 1, or open a new client, which will have weaker guarantees",
-                    null);
-        }
-    }
-
     /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
     private boolean usable(Connection connection, long end) throws SQLException {
         // No lock has this name: nothing is changed.
@@ -323,21 +337,39 @@ class MariaDbDialect extends ServerDialect {
         return Math.max(1, (end - System.nanoTime()) / 2_000_000);
     }
 
-    /** Rolls back a transaction that the pool began, and refuses one that may be the caller's. */
-    final void endPoolsTransaction(Connection connection, String driverType) throws SQLException {
-        if (connection.getAutoCommit() || !source.isExclusive(connection, driverType)) {
-            throw PlainSession.transactionOpen(null);
+    /** What the sessions of MariaDB and MySQL share. */
+    abstract class InnoDbSession extends PlainSession {
+        private final @Nullable Long id;
+
+        InnoDbSession(Connection connection) {
+            super(connection, MariaDbDialect.this);
+            id = Drivers.announcedId(connection);
         }
-        connection.rollback();
+
+        /** Rolls back a transaction that the pool began, and refuses one that may be the caller's. */
+        final void endPoolsTransaction() throws SQLException {
+            if (connection.getAutoCommit() || !source.isExclusive(connection)) {
+                throw transactionOpen(null);
+            }
+            connection.rollback();
+        }
+
+        @Override
+        final void abandoned() {
+            if (id != null) {
+                abandoned.add(id);
+            }
+        }
     }
 
-    /** A connection, and how the application's own is given back as it was. */
-    private final class MariaDbSession extends PlainSession {
-        private int isolated = Connection.TRANSACTION_READ_COMMITTED;
+    /** Only the isolation cannot be set for one statement. */
+    private final class MariaDbSession extends InnoDbSession {
+        private static final String ISOLATE = "SET SESSION TRANSACTION ISOLATION LEVEL ";
+        private String level = "";
         private long millis = 1;
 
         MariaDbSession(Connection connection) {
-            super(connection, source.own());
+            super(connection);
         }
 
         @Override
@@ -364,24 +396,21 @@ class MariaDbDialect extends ServerDialect {
         @Override
         void requireNoTransaction() throws SQLException {
             try (Statement statement = connection.createStatement();
-                    ResultSet row = statement.executeQuery("SELECT @@in_transaction, @@" + isolation)) {
+                    ResultSet row = statement.executeQuery("SELECT @@in_transaction, @@" + isolation + " FOR UPDATE")) {
                 row.next();
                 if (row.getInt(1) != 0) {
-                    endPoolsTransaction(connection, DRIVER_TYPE);
+                    endPoolsTransaction();
                 }
-                isolated = switch (row.getString(2)) {
-                    case "READ-UNCOMMITTED" -> Connection.TRANSACTION_READ_UNCOMMITTED;
-                    case "READ-COMMITTED" -> Connection.TRANSACTION_READ_COMMITTED;
-                    case "SERIALIZABLE" -> Connection.TRANSACTION_SERIALIZABLE;
-                    default -> Connection.TRANSACTION_REPEATABLE_READ;
-                };
+                level = row.getString(2).replace('-', ' ');
             }
         }
 
         @Override
         void borrow() throws SQLException {
             super.borrow();
-            isolate(isolated);
+            if (!level.equals("READ COMMITTED")) {
+                change(ISOLATE + "READ COMMITTED", ISOLATE + level);
+            }
         }
     }
 
@@ -415,8 +444,13 @@ class MariaDbDialect extends ServerDialect {
     }
 
     @Override
-    public boolean isDemoted(SQLException e) {
-        return e.getErrorCode() == 1290 || e.getErrorCode() == 1836;
+    public boolean isInFailover(SQLException e) {
+        return e.getErrorCode() == 1290 || e.getErrorCode() == 1836 || isRefusedAsReadOnly(e);
+    }
+
+    /** The overflow by which {@link MariaDbSql} fails a statement. */
+    private static boolean isRefusedAsReadOnly(SQLException e) {
+        return e.getErrorCode() == 1690 && String.valueOf(e.getMessage()).contains("read_only");
     }
 
     @Override
@@ -444,6 +478,9 @@ class MariaDbDialect extends ServerDialect {
 
     @Override
     public String what(SQLException e) {
+        if (isRefusedAsReadOnly(e)) {
+            return "the server has read_only set";
+        }
         if (usersLimit(e)) {
             return "the server has no connection left for this user";
         }
@@ -461,6 +498,9 @@ class MariaDbDialect extends ServerDialect {
     public String advice(SQLException e) {
         if (e instanceof Refusal refusal) {
             return refusal.advice();
+        }
+        if (isInFailover(e)) {
+            return "the server is read-only now: connect to the primary";
         }
         MariaDbSql sql = texts;
         String table = sql == null ? lockTable.name() : sql.table;
@@ -480,7 +520,6 @@ class MariaDbDialect extends ServerDialect {
                 "the table " + table + " is not in format " + FORMAT
                         + ", which this client requires: use the same version of Mortise in all clients, or"
                         + " use another database";
-            case 1290, 1836 -> "the server is read-only now: connect to the primary";
             case 1665 -> "SET GLOBAL binlog_format = 'MIXED', or 'ROW'";
             default ->
                 isBroken(e)

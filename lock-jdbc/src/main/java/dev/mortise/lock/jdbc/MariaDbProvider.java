@@ -5,6 +5,7 @@ import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
 import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
 import static dev.mortise.lock.jdbc.ServerOptions.USER;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -33,11 +34,31 @@ public final class MariaDbProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
+        return open(uri, context, SCHEME);
+    }
+
+    /** The scheme selects the driver, and the server selects the dialect. */
+    static LockBackend open(StoreUri uri, BackendContext context, String scheme) {
+        boolean advisory = ServerOptions.isAdvisory(uri, scheme);
+        boolean mysql = !scheme.equals(SCHEME);
+        try {
+            return open(uri, context, advisory, mysql);
+        } catch (LockStoreException e) {
+            if (e.getCause() instanceof ServerDialect.OtherProduct) {
+                return open(uri, context, advisory, !mysql);
+            }
+            throw e;
+        }
+    }
+
+    private static LockBackend open(StoreUri uri, BackendContext context, boolean advisory, boolean mysql) {
         LockTable table = LockTable.of(uri);
         MariaDbUrl url = new MariaDbUrl(uri, context.callTimeout(), advisory);
-        return advisory
-                ? AdvisoryBackend.open(new MariaDbAdvisory(url, table), context, uri.get(SESSIONS))
-                : TableBackend.open(new MariaDbDialect(url, null, table), context);
+        if (advisory) {
+            AdvisoryDialect dialect = mysql ? new MySqlAdvisory(url, table) : new MariaDbAdvisory(url, table);
+            return AdvisoryBackend.open(dialect, context, uri.get(SESSIONS));
+        }
+        return TableBackend.open(
+                mysql ? new MySqlDialect(url, null, table) : new MariaDbDialect(url, null, table), context);
     }
 }

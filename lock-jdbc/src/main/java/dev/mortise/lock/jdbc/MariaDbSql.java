@@ -12,10 +12,18 @@ import dev.mortise.lock.jdbc.Dialect.Statements;
  */
 final class MariaDbSql {
     /**
-     * Microseconds since 1970. Not NOW(), which is the time of the statement's start, before it waited for a row, and which a
+     * Zero, or an overflow error on a read-only server. The server itself lets users with administrative rights write, so
+     * a demoted primary would go on granting locks.
+     */
+    private static final String REFUSE_READ_ONLY =
+            "(9223372036854775807 + (CONCAT(@@read_only) NOT IN ('0', 'OFF')) - 9223372036854775807)";
+
+    /**
+     * Microseconds since 1970; fails on a read-only server. Not NOW(), which is the time of the statement's start, before it waited for a row, and which a
      * session can set. Not UNIX_TIMESTAMP, which ends in 2038 before 11.5. The statement's time zone is UTC.
      */
-    static final String MICROS = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', SYSDATE(6))";
+    static final String MICROS =
+            "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', SYSDATE(6)) + " + REFUSE_READ_ONLY + ")";
 
     /** Rounded down. */
     static final String NOW = "(" + MICROS + " DIV 1000)";
@@ -29,6 +37,11 @@ final class MariaDbSql {
     /** A parameter that is compared as the columns are, not by the connection's collation. */
     static String ascii(String value) {
         return "CONVERT(" + value + " USING ascii) COLLATE ascii_bin";
+    }
+
+    /** Makes a proxy that splits reads from writes send this query to the primary. It locks no row. */
+    static String onPrimary(String select) {
+        return "SELECT * FROM (" + select + ") r FOR UPDATE";
     }
 
     private static String quoted(String name) {
@@ -89,10 +102,12 @@ final class MariaDbSql {
                 + " AS o, ? AS ms, ? AS same) q WHERE NOT EXISTS (SELECT 1 FROM " + table
                 + " l WHERE l.name = q.n AND l.owner <> q.o AND l.until_ms > " + NOW + ")" + judge;
         take = insert + " SELECT " + values + " FROM DUAL WHERE IS_USED_LOCK(?) = CONNECTION_ID()" + judge;
-        String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
-                + " WHERE name = " + ascii("?");
-        String asked = "JSON_TABLE(?, '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
-                + " t bigint PATH '$[2]')) a";
+        String look = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " AS rest FROM "
+                + table + " WHERE name = " + ascii("?"));
+        // With NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
+        String asked =
+                "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
+                        + " t bigint PATH '$[2]')) a";
         String match = "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + ours;
         // A table of few rows would be read whole, each row locked for a moment, and skipped by whoever renews it
         // just then.
@@ -104,9 +119,9 @@ final class MariaDbSql {
                 + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
         // Not there any more under this owner and token, for anybody to see; or ended, and locked by nobody who may
         // just be renewing it.
-        ended = "SELECT a.n, a.o, a.t, NULL FROM " + asked + " LEFT JOIN " + row + " ON " + match
+        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + asked + " LEFT JOIN " + row + " ON " + match
                 + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
-                + " WHERE l.until_ms <= " + NOW + skipLocked + ")";
+                + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
         String mine =
                 " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND " + ours;
         String release = insert + same + "l.until_ms" + mine + " FOR UPDATE"
@@ -122,6 +137,7 @@ final class MariaDbSql {
                 + " lease_ms = VALUES(lease_ms), until_ms = VALUES(until_ms) RETURNING token";
         String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
                 + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
+        Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
         statements = new Statements(
                 acquire,
                 look,
@@ -129,7 +145,7 @@ final class MariaDbSql {
                 adopt,
                 clamp,
                 Pruning.of(table, NOW, ascii("?")),
-                Marks.of(table, ascii("?")),
-                Listing.of(table, NOW, ascii("?")));
+                new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
+                new Listing(onPrimary(Listing.of(table, NOW, ascii("?")).query())));
     }
 }

@@ -31,7 +31,7 @@ final class MariaDbUrl implements ServerDialect.Source {
     private final String url;
     private final String query;
     private final @Nullable String user;
-    private final @Nullable String password;
+    private final StoreUri uri;
     private final Duration callTimeout;
     private final boolean multi;
     private final Connector connector = new Connector(Connector.SOON);
@@ -49,7 +49,7 @@ final class MariaDbUrl implements ServerDialect.Source {
         url = prefix + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(prefix.length());
         query = question < 0 ? "" : verbatim.substring(question + 1);
         user = uri.user().orElse(null);
-        password = uri.password().orElse(null);
+        this.uri = uri;
         this.callTimeout = callTimeout;
         if (!url.startsWith(prefix + "//")) {
             // Without showing it. With a mode (replication, load balancing) the driver would choose the server, and
@@ -160,7 +160,7 @@ final class MariaDbUrl implements ServerDialect.Source {
         Properties properties = new Properties();
         properties.putAll(inUrl);
         JdbcUrls.setLogin(properties, "user", user);
-        JdbcUrls.setLogin(properties, "password", password);
+        JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
         String millis = String.valueOf(Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
         // Both limit only the login: each call sets its own network timeout.
         properties.putIfAbsent("connectTimeout", millis);

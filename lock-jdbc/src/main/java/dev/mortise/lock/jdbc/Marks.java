@@ -17,21 +17,33 @@ import org.jspecify.annotations.Nullable;
  * @param raise in: the new value, owner, name, owner, the largest value to replace
  * @param read in: name. Out: format, strategy, owner, value
  * @param insert in: name, value, owner
+ * @param confirm rewrites this owner's mark unchanged. In: name, owner
  */
-record Marks(String raise, String read, String insert) {
+record Marks(String raise, String read, String insert, String confirm) {
     private static final String STRATEGY = "mark";
     private static final long NEVER = 1L << 62;
     private static final int SQLITE_CONSTRAINT = 19;
 
-    /** @param text a parameter that compares as the text columns do */
     static Marks of(String table, String text) {
+        return of(table, text, "1 = 1");
+    }
+
+    /**
+     * @param text a parameter that compares as the text columns do
+     * @param guard a condition that every write evaluates for its effect; it is true, or fails the statement
+     */
+    static Marks of(String table, String text, String guard) {
+        String lease = "CASE WHEN " + guard + " THEN 0 END";
+        String update = "UPDATE " + table + " SET lease_ms = " + lease;
+        String where =
+                " WHERE name = " + text + " AND format = " + Dialect.FORMAT + " AND strategy = '" + STRATEGY + "'";
         return new Marks(
-                "UPDATE " + table + " SET token = ?, owner = " + text + " WHERE name = " + text + " AND format = "
-                        + Dialect.FORMAT + " AND strategy = '" + STRATEGY + "' AND owner <> " + text
-                        + " AND token <= ?",
+                update + ", token = ?, owner = " + text + where + " AND owner <> " + text + " AND token <= ?",
                 "SELECT format, strategy, owner, token FROM " + table + " WHERE name = " + text,
                 "INSERT INTO " + table + " (name, format, strategy, token, owner, lease_ms, until_ms) VALUES (" + text
-                        + ", " + Dialect.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", 0, " + NEVER + ")");
+                        + ", " + Dialect.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", " + lease + ", " + NEVER
+                        + ")",
+                update + where + " AND owner = " + text);
     }
 
     /** See {@link dev.mortise.lock.spi.LockBackend#advance}. A write is repeated only if it certainly had no effect. */
@@ -51,6 +63,8 @@ record Marks(String raise, String read, String insert) {
                 }
                 Mark mark = read(dialect, connections, tried, name, call);
                 if (mark != null && mark.owner().equals(owner)) {
+                    // The earlier write is visible, but may not be on the standby. A new commit waits for both.
+                    connections.send(tried, Effect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
                     return OptionalLong.empty();
                 }
                 long value = mark == null ? 0 : mark.value();

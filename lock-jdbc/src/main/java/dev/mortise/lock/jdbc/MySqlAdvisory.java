@@ -23,8 +23,7 @@ final class MySqlAdvisory extends MySqlDialect implements NamedLocks {
     public Session open(boolean again, long nanos) throws SQLException {
         Session session = super.open(again, nanos);
         try {
-            return new NamedSession(
-                    session, NamedSession.directId(session.connection(), MYSQL_DRIVER_TYPE, "getId"), false);
+            return new NamedSession(session, NamedSession.directId(session.connection()), false);
         } catch (SQLException | RuntimeException e) {
             session.close();
             throw e;

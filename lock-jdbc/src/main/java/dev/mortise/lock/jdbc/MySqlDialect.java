@@ -18,7 +18,6 @@ import org.jspecify.annotations.Nullable;
 /** MySQL 8 and later: {@link MariaDbDialect} without RETURNING and SET STATEMENT. */
 class MySqlDialect extends MariaDbDialect {
     static final String MYSQL_DDL = "mysql.sql";
-    static final String MYSQL_DRIVER_TYPE = "com.mysql.cj.jdbc.JdbcConnection";
 
     private static final int DUPLICATE_KEY = 1062;
     private static final int TRANSACTION_IN_PROGRESS = 1568;
@@ -35,13 +34,16 @@ class MySqlDialect extends MariaDbDialect {
             "sql_select_limit", "18446744073709551615"));
 
     private static final String APPLY = eachSetting(name -> "SESSION " + name + " = " + SETTINGS.get(name));
-    private static final String SAVE = eachSetting(name -> "@mortise_" + name + " = @@SESSION." + name);
-    private static final String RESTORE = eachSetting(name -> "SESSION " + name + " = @mortise_" + name);
+    private static final String SAVE =
+            eachSetting(name -> "@mortise_" + name + " = @@SESSION." + name) + ", @mortise_id = LAST_INSERT_ID()";
+    private static final String RESTORE =
+            eachSetting(name -> "SESSION " + name + " = @mortise_" + name + ", @mortise_" + name + " = NULL")
+                    + ", SESSION last_insert_id = @mortise_id, @mortise_id = NULL";
 
     private static final String VARIABLES = "SHOW SESSION VARIABLES WHERE Variable_name IN ('version', 'wsrep_on',"
             + " 'read_only', 'innodb_read_only', 'transaction_read_only', 'innodb_flush_log_at_trx_commit',"
             + " 'innodb_doublewrite', 'innodb_flush_method', 'log_bin', 'sync_binlog', 'binlog_format',"
-            + " 'group_replication_group_name', 'group_replication_single_primary_mode')";
+            + " 'group_replication_group_name', 'group_replication_single_primary_mode', 'server_id')";
 
     private static final String CLOCK_AND_DATABASE =
             "SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
@@ -93,11 +95,8 @@ class MySqlDialect extends MariaDbDialect {
 
     static void requireMySql(Map<String, String> is) throws Refusal {
         String version = is.getOrDefault("VERSION", "");
-        if (version.contains("MariaDB")) {
-            throw new Refusal("the server is " + version, "use jdbc:mariadb: with MariaDB's driver", null);
-        }
         if (!version.matches("([89]|\\d{2,})\\..*") || version.matches("(?i).*(tidb|vitess).*")) {
-            throw new Refusal("the server is " + version, "use MySQL 8.4 or later", null);
+            throw new Refusal("the server is " + version, "use MySQL 8.0 or later", null);
         }
         if (!is.getOrDefault("GROUP_REPLICATION_GROUP_NAME", "").isEmpty()
                 && "OFF".equals(is.get("GROUP_REPLICATION_SINGLE_PRIMARY_MODE"))) {
@@ -137,44 +136,22 @@ class MySqlDialect extends MariaDbDialect {
     }
 
     /** Applies our settings to a borrowed connection for one call. */
-    private final class MySqlSession extends PlainSession {
-        private boolean changed;
-
+    private final class MySqlSession extends InnoDbSession {
         MySqlSession(Connection connection) {
-            super(connection, source.own());
+            super(connection);
         }
 
         @Override
         void requireNoTransaction() throws SQLException {
             if (isInTransaction(connection)) {
-                endPoolsTransaction(connection, MYSQL_DRIVER_TYPE);
+                endPoolsTransaction();
             }
         }
 
         @Override
         void borrow() throws SQLException {
             super.borrow();
-            execute("SET " + SAVE + ", " + APPLY);
-            changed = true;
-        }
-
-        @Override
-        void restore() throws SQLException {
-            try {
-                if (changed) {
-                    execute("SET " + RESTORE);
-                }
-            } catch (SQLException e) {
-                // The application must not get it with our time zone and isolation.
-                connection.abort(Runnable::run);
-                throw e;
-            }
-        }
-
-        private void execute(String set) throws SQLException {
-            try (Statement statement = connection.createStatement()) {
-                statement.execute(set);
-            }
+            change("SET " + SAVE + ", " + APPLY, "SET " + RESTORE);
         }
     }
 

@@ -33,11 +33,6 @@ public final class MySqlProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
-        LockTable table = LockTable.of(uri);
-        MariaDbUrl url = new MariaDbUrl(uri, context.callTimeout(), advisory);
-        return advisory
-                ? AdvisoryBackend.open(new MySqlAdvisory(url, table), context, uri.get(SESSIONS))
-                : TableBackend.open(new MySqlDialect(url, null, table), context);
+        return MariaDbProvider.open(uri, context, SCHEME);
     }
 }

@@ -4,6 +4,7 @@ import static dev.mortise.lock.jdbc.MariaDbSql.COLUMNS;
 import static dev.mortise.lock.jdbc.MariaDbSql.MICROS;
 import static dev.mortise.lock.jdbc.MariaDbSql.NOW;
 import static dev.mortise.lock.jdbc.MariaDbSql.ascii;
+import static dev.mortise.lock.jdbc.MariaDbSql.onPrimary;
 import static dev.mortise.lock.jdbc.MariaDbSql.until;
 
 /**
@@ -12,7 +13,7 @@ import static dev.mortise.lock.jdbc.MariaDbSql.until;
  * assignments from left to right.
  */
 final class MySqlSql {
-    static final String CLOCK = "SELECT " + NOW;
+    static final String CLOCK = onPrimary("SELECT " + NOW + " AS ms");
 
     /** Its acquire takes an existing row; in: owner, owner, lease, name, owner. Its adopt: see {@link MySqlDialect#adopt}. */
     final Dialect.Statements statements;
@@ -55,7 +56,7 @@ final class MySqlSql {
                 + "', LAST_INSERT_ID(" + MICROS + "), " + text + ", ?, " + until("?")
                 + " FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM " + table + " l WHERE l.name = " + text + ")";
         renew = shared.renewing + " ON DUPLICATE KEY UPDATE until_ms = " + until(table + ".lease_ms");
-        renewed = "SELECT l.name, l.owner, l.token, l.lease_ms FROM " + shared.ownRows
-                + " WHERE l.until_ms - l.lease_ms > ?";
+        renewed = onPrimary("SELECT l.name, l.owner, l.token, l.lease_ms FROM " + shared.ownRows
+                + " WHERE l.until_ms - l.lease_ms > ?");
     }
 }

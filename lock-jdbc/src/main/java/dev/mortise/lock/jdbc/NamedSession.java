@@ -14,14 +14,14 @@ import java.sql.Statement;
 record NamedSession(Dialect.Session session, long id, boolean prepared) implements Dialect.Session {
 
     /** The session's id. Refuses a proxy, which announces another id at connect than the server uses. */
-    static long directId(Connection connection, String driverType, String announcedBy) throws SQLException {
+    static long directId(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement();
                 ResultSet row = statement.executeQuery("SELECT CONNECTION_ID()")) {
             row.next();
             long id = row.getLong(1);
             // It was announced in 32 bits.
-            if (Drivers.call(connection, driverType, announcedBy) instanceof Long announced
-                    && announced.intValue() != (int) id) {
+            Long announced = Drivers.announcedId(connection);
+            if (announced != null && announced.intValue() != (int) id) {
                 throw proxied();
             }
             return id;
@@ -49,6 +49,11 @@ record NamedSession(Dialect.Session session, long id, boolean prepared) implemen
     @Override
     public String limited(String sql) {
         return session.limited(sql);
+    }
+
+    @Override
+    public <T> T request(Dialect.Request<T> request) throws SQLException {
+        return session.request(request);
     }
 
     @Override

@@ -6,21 +6,28 @@ import java.sql.Statement;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** A connection of our own, or one of the application's, which is given back as it was. */
+/** A connection of our own, or one of the application's, which is given back as it was or evicted. */
 abstract class PlainSession implements Dialect.Session {
+    /** The least time for restoring settings, so that a call near its deadline does not break the connection. */
+    private static final int RESTORE_MILLIS = 1000;
+
     final Connection connection;
+    private final ServerDialect dialect;
     private final boolean own;
     private boolean begins;
     private boolean readOnly;
-    private int isolation = Connection.TRANSACTION_NONE;
+
+    /** The statement that restores the settings of {@link #change}. */
+    private @Nullable String undo;
+
     private int timeout = -1;
+    private int limitMillis;
+    private volatile boolean tainted;
 
-    /** Nothing is to be undone in one that came with a transaction open. */
-    private boolean borrowed;
-
-    PlainSession(Connection connection, boolean own) {
+    PlainSession(Connection connection, ServerDialect dialect) {
         this.connection = connection;
-        this.own = own;
+        this.dialect = dialect;
+        own = dialect.source.own();
     }
 
     /**
@@ -31,7 +38,6 @@ abstract class PlainSession implements Dialect.Session {
 
     void borrow() throws SQLException {
         requireNoTransaction();
-        borrowed = true;
         begins = !connection.getAutoCommit();
         if (begins) {
             connection.setAutoCommit(true);
@@ -49,17 +55,39 @@ abstract class PlainSession implements Dialect.Session {
                 cause);
     }
 
-    /** What is left to do when it is borrowed and probed. */
-    void settle() throws SQLException {}
+    /**
+     * Changes settings of a borrowed session until {@link #close}. It uses SQL, because after a JDBC setter a pool resets
+     * the connection to the pool's default, which need not be the value that it had.
+     */
+    final void change(String set, String restore) throws SQLException {
+        undo = restore;
+        execute(set);
+    }
 
-    /** Undoes what a subclass changed in a borrowed connection. */
-    void restore() throws SQLException {}
+    final void execute(String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(sql);
+        }
+    }
 
-    /** READ COMMITTED until the end, where it is something else. */
-    void isolate(int from) throws SQLException {
-        if (from != Connection.TRANSACTION_READ_COMMITTED) {
-            connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
-            isolation = from;
+    /** Keeps the application from getting this connection again. */
+    final void taint() {
+        tainted = true;
+    }
+
+    /** The connection broke during a request, which the server may still be executing. */
+    void abandoned() {}
+
+    @Override
+    public <T> T request(Dialect.Request<T> request) throws SQLException {
+        try {
+            return request.send();
+        } catch (SQLException e) {
+            if (dialect.isBroken(e)) {
+                taint();
+                abandoned();
+            }
+            throw e;
         }
     }
 
@@ -74,14 +102,13 @@ abstract class PlainSession implements Dialect.Session {
             timeout = connection.getNetworkTimeout();
         }
         long millis = TimeUnit.NANOSECONDS.toMillis(nanos);
-        connection.setNetworkTimeout(Runnable::run, (int) Math.min(Integer.MAX_VALUE, Math.max(1, millis)));
+        limitMillis = (int) Math.min(Integer.MAX_VALUE, Math.max(1, millis));
+        connection.setNetworkTimeout(Runnable::run, limitMillis);
     }
 
     @Override
     public void requireAlive() throws SQLException {
-        try (Statement statement = connection.createStatement()) {
-            statement.execute("SELECT 1");
-        }
+        execute("SELECT 1");
     }
 
     @Override
@@ -91,25 +118,44 @@ abstract class PlainSession implements Dialect.Session {
 
     @Override
     public void close() {
-        try (Connection closing = connection) {
-            if (borrowed && !closing.isClosed()) {
-                restore();
-                if (isolation != Connection.TRANSACTION_NONE) {
-                    closing.setTransactionIsolation(isolation);
-                }
-                if (readOnly) {
-                    closing.setReadOnly(true);
-                }
-                if (begins) {
-                    closing.setAutoCommit(false);
-                }
-            }
-            if (timeout >= 0 && !closing.isClosed()) {
-                closing.setNetworkTimeout(Runnable::run, timeout);
+        try (connection) {
+            if (!own && (tainted || !restored())) {
+                Eviction.evict(connection);
             }
         } catch (SQLException e) {
             // It is given up either way; nothing of value was left in it.
             System.getLogger(PlainSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+        }
+    }
+
+    /** Undoes what was changed in a borrowed session. */
+    void restore() throws SQLException {
+        if (undo != null) {
+            execute(undo);
+        }
+    }
+
+    private boolean restored() {
+        try {
+            // Fails if the driver has closed the connection.
+            boolean unused = connection.getAutoCommit();
+            if (timeout >= 0 && limitMillis < RESTORE_MILLIS) {
+                connection.setNetworkTimeout(Runnable::run, RESTORE_MILLIS);
+            }
+            restore();
+            if (readOnly) {
+                connection.setReadOnly(true);
+            }
+            if (begins) {
+                connection.setAutoCommit(false);
+            }
+            if (timeout >= 0) {
+                connection.setNetworkTimeout(Runnable::run, timeout);
+            }
+            return true;
+        } catch (SQLException | RuntimeException e) {
+            System.getLogger(PlainSession.class.getName()).log(System.Logger.Level.DEBUG, "restore", e);
+            return false;
         }
     }
 }

@@ -204,6 +204,11 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
         }
 
         @Override
+        public <T> T request(Request<T> request) throws SQLException {
+            return session.request(request);
+        }
+
+        @Override
         public void requireAlive() throws SQLException {
             session.requireAlive();
         }

@@ -14,6 +14,7 @@ import java.util.Locale;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 
 /** PostgreSQL, whose server's clock is the database's clock. */
 class PostgresDialect extends ServerDialect {
@@ -30,9 +31,10 @@ class PostgresDialect extends ServerDialect {
     static final Guarantees NOT_DURABLE =
             Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    static final String DRIVER_TYPE = "org.postgresql.PGConnection";
-
     private static final int OLDEST = 14;
+
+    /** How {@link Connected} reports a cancelled wait for the standby. */
+    private static final String WARNING = "01000";
 
     /**
      * Not now(), which is the time of the transaction's start, before it waited for a row. Rounded down.
@@ -46,6 +48,17 @@ class PostgresDialect extends ServerDialect {
      * set. It is evaluated before the row is waited for.
      */
     static final String WAITS = "set_config('lock_timeout', ?, true)";
+
+    /**
+     * Part of every write that must last, whatever the role or the database has set: the commit waits for the disk and
+     * for a synchronous standby, and the server warns if that wait is cancelled.
+     */
+    private static final String DURABLE =
+            "set_config('synchronous_commit', 'on', true) || set_config('client_min_messages', 'warning', true)";
+
+    /** The form of PostgreSQL's own {@code version()}. Imitations add their name, or leave out the compiler. */
+    private static final Pattern GENUINE = Pattern.compile(
+            "PostgreSQL \\d+(\\.\\d+|[a-z]+\\d*)( \\((?![^)]*(Greenplum|Cloudberry))[^)]*\\))?( on \\S+)?, compiled by .*, \\d+-bit");
 
     private static String until(String lease) {
         return NOW + " + " + lease + " + 1";
@@ -64,9 +77,7 @@ class PostgresDialect extends ServerDialect {
     private final Statements statements;
     private final String renew;
 
-    private volatile boolean durable = true;
-
-    /** Whether the isolation of the application's connections must be changed, which costs two statements a call. */
+    /** Whether sessions default to another isolation than READ COMMITTED. */
     private volatile boolean isolate;
 
     PostgresDialect(Source source, String schema, LockTable lockTable) {
@@ -99,7 +110,7 @@ class PostgresDialect extends ServerDialect {
                 + table + " l WHERE l.name = ?";
         // Judged by the row as it was locked, not as the statement's snapshot has it. A row that the snapshot has with
         // this owner and token, and that was not to be locked, is unknown.
-        renew = "WITH asked AS MATERIALIZED (SELECT a.name, a.owner, a.token"
+        renew = "WITH asked AS MATERIALIZED (SELECT a.name, a.owner, a.token, " + DURABLE + " AS durable"
                 + " FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, token)),"
                 + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM asked a JOIN " + table + " l"
                 + " ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND " + ours
@@ -120,7 +131,7 @@ class PostgresDialect extends ServerDialect {
         // Locked first and judged then: an UPDATE alone judges before it waits, and again only if the row was changed.
         String adopt =
                 "WITH q AS MATERIALIZED (SELECT ?::text AS name, ?::text AS held, ?::bigint AS token, ?::text AS heir,"
-                        + " ?::bigint AS lease, " + WAITS + " AS waits),"
+                        + " ?::bigint AS lease, " + WAITS + " AS waits, " + DURABLE + " AS durable),"
                         + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM q JOIN " + table
                         + " l"
                         + " ON l.name = q.name WHERE " + ours
@@ -143,7 +154,7 @@ class PostgresDialect extends ServerDialect {
                 adopt,
                 clamp,
                 Pruning.of(table, NOW, "?"),
-                Marks.of(table, "?"),
+                Marks.of(table, "?", DURABLE + " IS NOT NULL"),
                 Listing.of(table, NOW, "?"));
     }
 
@@ -152,7 +163,8 @@ class PostgresDialect extends ServerDialect {
         return "INSERT INTO " + table + " AS l (name, format, strategy, token, owner, lease_ms, until_ms)"
                 + " SELECT q.name, " + FORMAT + ", '" + strategy() + "', " + MICROS + ", q.owner, q.lease, "
                 + until("q.lease")
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, ?::bigint AS lease, " + WAITS + " AS waits) q"
+                + " FROM (SELECT ?::text AS name, ?::text AS owner, ?::bigint AS lease, " + WAITS + " AS waits, "
+                + DURABLE + " AS durable) q"
                 + " WHERE " + condition
                 + " ON CONFLICT (name) DO UPDATE SET"
                 + " token = CASE WHEN l.owner = excluded.owner AND l.until_ms > " + NOW + " THEN l.token"
@@ -166,14 +178,14 @@ class PostgresDialect extends ServerDialect {
 
     @Override
     public Guarantees guarantees() {
-        return durable ? whereDurable : elsewhere;
+        return isDurable() ? whereDurable : elsewhere;
     }
 
     // ---- Connections ---------------------------------------------------------------------------------------------
 
     @Override
     PlainSession session(Connection connection) {
-        return new PostgresSession(connection);
+        return new PostgresSession(connection, this, isolate);
     }
 
     @Override
@@ -189,7 +201,7 @@ class PostgresDialect extends ServerDialect {
         try (PreparedStatement statement = connection.prepareStatement("SELECT pg_is_in_recovery(),"
                 + " current_setting('transaction_read_only'), current_setting('transaction_isolation'),"
                 + " current_setting('server_version_num')::int / 10000, current_setting('fsync'),"
-                + " current_setting('full_page_writes'), current_setting('synchronous_commit'),"
+                + " current_setting('full_page_writes'), coalesce(t.relpersistence, 'p') = 'p',"
                 + " t.oid IS NOT NULL, has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'INSERT')"
                 + " AND has_table_privilege(t.oid, 'UPDATE'), n.oid IS NOT NULL, version(), pg_backend_pid()"
                 + " FROM (SELECT ?::text AS name) q LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = q.name"
@@ -204,6 +216,13 @@ class PostgresDialect extends ServerDialect {
                                     + row.getString(11).split("[ ,]", 2)[0],
                             "use a PostgreSQL server; locks on other servers may not be exclusive",
                             null);
+                }
+                if (!again && !GENUINE.matcher(row.getString(11)).matches()) {
+                    System.getLogger(PostgresDialect.class.getName())
+                            .log(
+                                    System.Logger.Level.WARNING,
+                                    store() + ": the server may only imitate PostgreSQL, and locks on it are untested;"
+                                            + " check them with mortise tck. Its version: " + row.getString(11));
                 }
                 if (row.getBoolean(1)) {
                     throw Refusal.temporary(
@@ -223,22 +242,16 @@ class PostgresDialect extends ServerDialect {
                 if (row.getInt(4) < OLDEST) {
                     throw new Refusal("the server is PostgreSQL " + row.getInt(4), "use " + OLDEST + " or later", null);
                 }
-                isolate = !source.own() && !row.getString(3).equals("read committed");
-                boolean flushes =
-                        row.getString(5).equals("on") && row.getString(6).equals("on");
-                boolean commits = !row.getString(7).equals("off");
+                // Strategy advisory sets the isolation of its sessions.
+                isolate = strategy().equals(TABLE) && !row.getString(3).equals("read committed");
                 // A proxy may lend the server's session to others between two statements.
-                boolean shared = source.own() && strategy().equals(TABLE) && isProxied(connection, row.getInt(12));
-                if (shared) {
-                    Drivers.call(connection, DRIVER_TYPE, "setPrepareThreshold", 0);
+                if (source.own() && strategy().equals(TABLE) && isProxied(connection, row.getInt(12))) {
+                    Drivers.call(connection, Drivers.POSTGRES, "setPrepareThreshold", 0);
                 }
-                if (!commits && source.own() && !shared) {
-                    try (Statement set = connection.createStatement()) {
-                        set.execute("SET synchronous_commit = on");
-                    }
-                    commits = true;
-                }
-                declare(flushes && commits, again);
+                declare(
+                        row.getString(5).equals("on") && row.getString(6).equals("on") && row.getBoolean(7),
+                        again,
+                        "fsync or full_page_writes is off, or the lock table is unlogged");
                 there = row.getBoolean(8);
                 usable = row.getBoolean(9);
                 if (!row.getBoolean(10)) {
@@ -272,29 +285,11 @@ class PostgresDialect extends ServerDialect {
 
     /** The process that the other side named at connect: a proxy names none of the server's. Zero if unknown. */
     static int announcedProcess(Connection connection) {
-        return Drivers.call(connection, DRIVER_TYPE, "getBackendPID") instanceof Integer process ? process : 0;
+        return Drivers.call(connection, Drivers.POSTGRES, "getBackendPID") instanceof Integer process ? process : 0;
     }
 
     private static boolean isProxied(Connection connection, int process) {
         return announcedProcess(connection) != process;
-    }
-
-    private void declare(boolean nowDurable, boolean again) throws Refusal {
-        if (!again) {
-            durable = nowDurable;
-            if (!nowDurable) {
-                System.getLogger(PostgresDialect.class.getName())
-                        .log(
-                                System.Logger.Level.WARNING,
-                                store() + ": fsync, full_page_writes or synchronous_commit is off, so a"
-                                        + " server crash may restore released locks and lose held ones");
-            }
-        } else if (durable && !nowDurable) {
-            throw new Refusal(
-                    "fsync or full_page_writes was switched off since this client was opened",
-                    "switch them on, or open a new client, which will have weaker guarantees",
-                    null);
-        }
     }
 
     /** Eight clients may come here at the same moment: IF NOT EXISTS looks first, and can fail at the second. */
@@ -316,45 +311,6 @@ class PostgresDialect extends ServerDialect {
                                     e)
                             : e;
                 }
-            }
-        }
-    }
-
-    /** A connection, and how the application's own is given back as it was. */
-    private final class PostgresSession extends PlainSession {
-        PostgresSession(Connection connection) {
-            super(connection, source.own());
-        }
-
-        /** Costs no round trip unless a transaction is open. */
-        @Override
-        void requireNoTransaction() throws SQLException {
-            try {
-                // Changes nothing, and fails inside of a transaction.
-                connection.setReadOnly(connection.isReadOnly());
-            } catch (SQLException e) {
-                if (!state(e).equals("25001")) {
-                    throw e;
-                }
-                if (connection.getAutoCommit() || !source.isExclusive(connection, DRIVER_TYPE) || hasWritten()) {
-                    throw transactionOpen(e);
-                }
-                // A rollback would undo the SET statements that the pool ran on a new connection.
-                connection.commit();
-            }
-        }
-
-        private boolean hasWritten() throws SQLException {
-            try (Statement statement = connection.createStatement();
-                    ResultSet row = statement.executeQuery("SELECT pg_current_xact_id_if_assigned() IS NOT NULL")) {
-                return !row.next() || row.getBoolean(1);
-            }
-        }
-
-        @Override
-        void settle() throws SQLException {
-            if (isolate && !source.own()) {
-                isolate(connection.getTransactionIsolation());
             }
         }
     }
@@ -383,8 +339,8 @@ class PostgresDialect extends ServerDialect {
     }
 
     @Override
-    public boolean isDemoted(SQLException e) {
-        return state(e).equals("25006");
+    public boolean isInFailover(SQLException e) {
+        return state(e).equals("25006") || state(e).equals(WARNING);
     }
 
     @Override
@@ -441,6 +397,7 @@ class PostgresDialect extends ServerDialect {
                 "the table " + table + " is not in format " + FORMAT
                         + ", which this client requires: use the same version of Mortise in all clients, or"
                         + " set the option schema to another schema";
+            case WARNING -> "check in pg_stat_replication that the synchronous standby is connected";
             case "25006" -> "the server is read-only now: connect to the primary";
             case "26000", "42P05" ->
                 "a transaction-pooling proxy is in use: add prepareThreshold=0 to the URL, or connect directly";

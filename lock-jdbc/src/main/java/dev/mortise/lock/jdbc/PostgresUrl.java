@@ -20,7 +20,8 @@ final class PostgresUrl implements ServerDialect.Source {
     private final String url;
     private final String query;
     private final @Nullable String user;
-    private final @Nullable String password;
+    private final StoreUri uri;
+    private final boolean advisory;
     private final Duration callTimeout;
     private final Connector connector = new Connector(Connector.SOON);
     private final int hosts;
@@ -37,7 +38,8 @@ final class PostgresUrl implements ServerDialect.Source {
         url = PREFIX + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(PREFIX.length());
         query = question < 0 ? "" : verbatim.substring(question + 1);
         user = uri.user().orElse(null);
-        password = uri.password().orElse(null);
+        this.uri = uri;
+        advisory = uri.get(ServerOptions.STRATEGY).equals(Dialect.ADVISORY);
         this.callTimeout = callTimeout;
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {
@@ -179,7 +181,7 @@ final class PostgresUrl implements ServerDialect.Source {
         Properties properties = new Properties();
         properties.putAll(inUrl);
         JdbcUrls.setLogin(properties, "user", user);
-        JdbcUrls.setLogin(properties, "password", password);
+        JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
         properties.putIfAbsent("ApplicationName", "mortise");
         properties.putIfAbsent("tcpKeepAlive", "true");
         // A request of the largest size goes into the system's buffer at once, also when the server reads nothing: a
@@ -193,6 +195,13 @@ final class PostgresUrl implements ServerDialect.Source {
         properties.setProperty("socketTimeout", String.valueOf(hostSeconds()));
         properties.setProperty("readOnly", "false");
         properties.setProperty("autosave", "never");
+        // With other values the driver sends the statements of one request as separate transactions.
+        properties.setProperty("stringtype", "varchar");
+        // With forced binary transfer it misreads their results.
+        properties.replace("prepareThreshold", "-1", "1");
+        if (advisory) {
+            properties.setProperty("preferQueryMode", "extended");
+        }
         properties.setProperty("assumeMinServerVersion", "14");
         if (!withOptions) {
             return properties;

@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /** What databases with sessions have in common, of which many are open at once. */
 abstract class ServerDialect implements Dialect {
@@ -22,19 +23,26 @@ abstract class ServerDialect implements Dialect {
             return Duration.ZERO;
         }
 
-        /**
-         * Whether this connection is lent to nobody else, so that a transaction in it is the pool's.
-         *
-         * @param driverType the name of a type that only the driver's own connection has
-         */
-        default boolean isExclusive(Connection connection, String driverType) {
+        /** Whether this connection is lent to nobody else, so that a transaction in it is the pool's. */
+        default boolean isExclusive(Connection connection) {
             return false;
+        }
+    }
+
+    /** The server is not the product of this dialect. */
+    static final class OtherProduct extends Refusal {
+        private static final long serialVersionUID = 1;
+
+        OtherProduct(String found, String expected) {
+            super("the server is " + found + ", not " + expected, "connect to " + expected, null);
         }
     }
 
     final Source source;
     final LockTable lockTable;
     private final String strategy;
+    private volatile boolean declaredDurable = true;
+    private final AtomicBoolean durableNow = new AtomicBoolean(true);
 
     ServerDialect(Source source, LockTable lockTable, String strategy) {
         this.lockTable = lockTable;
@@ -70,7 +78,7 @@ abstract class ServerDialect implements Dialect {
     /** The session in which a new connection is used. */
     abstract PlainSession session(Connection connection);
 
-    /** The product that a DataSource must lead to, as its driver names it. */
+    /** The product, as {@link Drivers#product} names it. */
     abstract String product();
 
     /**
@@ -80,6 +88,28 @@ abstract class ServerDialect implements Dialect {
      */
     abstract void probe(Connection connection, boolean again, long end) throws SQLException;
 
+    /** Refuses a session while the server still executes requests that this client has abandoned. */
+    void requireNoBacklog(Connection connection) throws SQLException {}
+
+    /** Whether the server committed durably at the first connection. */
+    final boolean isDurable() {
+        return declaredDurable;
+    }
+
+    /** Warns when commits stop being durable. A running client continues, and its guarantees do not change. */
+    final void declare(boolean durable, boolean again, String cause) {
+        if (!again) {
+            declaredDurable = durable;
+        }
+        if (durableNow.getAndSet(durable) && !durable) {
+            System.getLogger(getClass().getName())
+                    .log(
+                            System.Logger.Level.WARNING,
+                            store() + ": " + cause + ", so a server crash may restore released locks and lose held ones"
+                                    + (again ? "; this changed after the client connected" : ""));
+        }
+    }
+
     /** Probes each connection of our own, and the first one of the application's. */
     @Override
     public Session open(boolean again, long nanos) throws SQLException {
@@ -87,23 +117,23 @@ abstract class ServerDialect implements Dialect {
         PlainSession session = session(source.connect(nanos));
         boolean kept = false;
         try {
-            if (!source.own() && !again) {
-                String found = session.connection.getMetaData().getDatabaseProductName();
+            session.limit(end - System.nanoTime());
+            if (!again) {
+                String found = Drivers.product(session.connection);
                 if (!found.equals(product())) {
-                    throw new Refusal(
-                            "the DataSource connects to " + found + ", not to " + product(),
-                            "use a DataSource for " + product(),
-                            null);
+                    throw new OtherProduct(found, product());
                 }
             }
-            session.limit(end - System.nanoTime());
             if (!source.own()) {
                 session.borrow();
             }
             if (source.own() || !again) {
-                probe(session.connection, again, end);
+                session.request(() -> {
+                    probe(session.connection, again, end);
+                    return true;
+                });
             }
-            session.settle();
+            requireNoBacklog(session.connection);
             kept = true;
             return session;
         } finally {

@@ -12,10 +12,12 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.UUID;
 
 /**
  * The strategy {@code table}: a claim is a row with an owner and an end by the database's clock.
@@ -50,11 +52,30 @@ final class TableBackend implements LockBackend, ServerVersions {
     TableBackend opened() {
         try {
             connections.open();
+            if (dialect instanceof ServerDialect) {
+                rehearse();
+            }
             return this;
         } catch (RuntimeException e) {
             close();
             throw e;
         }
+    }
+
+    /**
+     * Sends each kind of statement for a claim that does not exist, which writes nothing. A driver option, server mode or
+     * proxy that breaks one is then reported at connect, and not as a lost lease.
+     */
+    private void rehearse() {
+        String name = "mortise-probe \"'\\";
+        Claim claim = Claim.of(name, "probe~" + UUID.randomUUID(), guarantees().shortestLease());
+        Grant grant = claim.granted(claim.lease(), 1, 0);
+        Renewal unusedRenewal = renew(List.of(grant));
+        // This also reads the row.
+        Optional<Grant> unusedHeir = adopt(grant, claim);
+        boolean unusedRelease = release(claim);
+        OptionalLong unusedMark = advance(claim, -1, 1);
+        Map<String, Holder> unusedHolders = holders(name, 1);
     }
 
     /** Returns how many rows it deleted. */

@@ -35,7 +35,7 @@ final class H2Store extends TestStore {
         adminUrl = "jdbc:h2:tcp://127.0.0.1:" + adminPort + database;
     }
 
-    private static synchronized Server shared() {
+    static synchronized Server shared() {
         if (shared == null) {
             shared = serve();
         }

@@ -199,14 +199,12 @@ class PostgresAdvisoryStatementsTest {
                     ResultSet row = statement.executeQuery("SELECT current_setting('idle_session_timeout'),"
                             + " current_setting('idle_in_transaction_session_timeout'),"
                             + " current_setting('client_connection_check_interval'),"
-                            + " current_setting('transaction_isolation'), current_setting('statement_timeout'),"
-                            + " current_setting('synchronous_commit')")) {
+                            + " current_setting('transaction_isolation'), current_setting('statement_timeout')")) {
                 row.next();
                 assertThat(row.getString(1)).isEqualTo(row.getString(2)).isEqualTo(seconds + "s");
                 assertThat(row.getString(3)).isEqualTo("500ms");
                 assertThat(row.getString(4)).isEqualTo("read committed");
                 assertThat(row.getString(5)).isEqualTo(CALL_TIMEOUT.toSeconds() + "s");
-                assertThat(row.getString(6)).isEqualTo("on");
             }
             client.release(claim);
         }

@@ -315,7 +315,7 @@ class PostgresSettingsTest {
         try (HikariDataSource pool = pool(role("synchronous_commit = off"), 2)) {
             LockBackend client = over(pool);
             works(client);
-            assertThat(client.guarantees().exclusionSurvives()).doesNotContain(StoreEvent.STORE_RESTART);
+            assertThat(client.guarantees().exclusionSurvives()).contains(StoreEvent.STORE_RESTART);
         }
         try (HikariDataSource pool = pool(role("default_transaction_read_only = on"), 2)) {
             assertThatThrownBy(() -> over(pool))

@@ -139,7 +139,7 @@ class PostgresStatementsTest {
         assertThat(written).isLessThan(3_000);
     }
 
-    /** Over the application's DataSource it is the same; with another isolation, three statements more. */
+    /** Over the application's DataSource it is the same; with another isolation, one more statement in the same request. */
     @Test
     void overADataSource() throws Exception {
         PGSimpleDataSource dataSource = new PGSimpleDataSource();
@@ -154,7 +154,7 @@ class PostgresStatementsTest {
                 + " ON r.oid = s.userid WHERE r.rolname = '" + role + "'");
         reset();
         Grant grant = granted(serializable, claim("n"));
-        assertCost(connecting + 4, true);
+        assertCost(connecting + 2, true);
         store.server.sql("ALTER ROLE " + role + " RESET default_transaction_isolation");
         LockBackend usual = store.opened(JdbcLocks.table(dataSource, store.schema, context(CALL_TIMEOUT)));
         reset();

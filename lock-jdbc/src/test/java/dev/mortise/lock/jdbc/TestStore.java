@@ -290,7 +290,10 @@ abstract class TestStore implements AutoCloseable {
                         List.of("executeQuery", "executeUpdate", "execute").contains(m.getName());
                 boolean lost = runs && loses.test(sql);
                 Object answer = m.invoke(statement, args);
-                if (lost && !m.getName().equals("executeQuery")) {
+                if (lost && Boolean.TRUE.equals(answer)) {
+                    answer = statement.getResultSet();
+                }
+                if (lost && !(answer instanceof ResultSet)) {
                     // All of it was read.
                     throw new SQLException("disk I/O error, says the test", null, 10);
                 }
@@ -307,11 +310,11 @@ abstract class TestStore implements AutoCloseable {
         });
     }
 
-    private interface Invocation {
+    interface Invocation {
         Object invoke(Method method, Object[] arguments) throws Throwable;
     }
 
-    private static <T> T proxy(Class<T> type, Invocation invocation) {
+    static <T> T proxy(Class<T> type, Invocation invocation) {
         return type.cast(Proxy.newProxyInstance(
                 TestStore.class.getClassLoader(), new Class<?>[] {type}, (self, method, args) -> {
                     try {

@@ -1,0 +1,329 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.TestStore.acquire;
+import static dev.mortise.lock.jdbc.TestStore.claim;
+import static dev.mortise.lock.jdbc.TestStore.context;
+import static dev.mortise.lock.jdbc.TestStore.granted;
+import static dev.mortise.lock.jdbc.TestStore.proxy;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
+import static org.awaitility.Awaitility.await;
+
+import com.mchange.v2.c3p0.ComboPooledDataSource;
+import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.TcpProxy;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Collections;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import javax.sql.DataSource;
+import org.apache.commons.dbcp2.BasicDataSource;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** The application finds its pool's connections as it left them, whatever Mortise did with them. */
+class BorrowedConnectionTest {
+    private static final String TEXT = "C:\\temp\\it's";
+
+    /** Each has one connection, and otherwise its default settings. */
+    enum Pool {
+        HIKARI,
+        TOMCAT,
+        DBCP,
+        C3P0
+    }
+
+    private final Deque<AutoCloseable> open = new ArrayDeque<>();
+    private TestStore.Kind kind;
+    private TcpProxy network;
+    private DataSource pool;
+
+    static Stream<Arguments> setups() {
+        return TestStore.Kind.matching("POSTGRESQL|MARIADB|MYSQL|H2")
+                .flatMap(kind -> Stream.of(Pool.values()).map(pool -> Arguments.of(kind, pool)));
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        for (AutoCloseable each : open) {
+            each.close();
+        }
+    }
+
+    /** Sessions start with settings that differ from those that Mortise needs. */
+    private Map<String, String> start(TestStore.Kind kind, Pool type, String isolation) throws Exception {
+        this.kind = kind;
+        TestStore store = kind.open(Path.of("unused"));
+        open.push(store);
+        String url = store.adminUrl();
+        String port = url.replaceFirst(".*127\\.0\\.0\\.1:(\\d+).*", "$1");
+        network = new TcpProxy(Integer.parseInt(port));
+        open.push(network);
+        url = url.replace(":" + port, ":" + network.port());
+        url += switch (kind) {
+            case POSTGRESQL -> "&options=-c%20default_transaction_isolation=serializable%20-c%20synchronous_commit=off";
+            case H2 -> ";LOCK_TIMEOUT=7000;INIT=SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SNAPSHOT";
+            default ->
+                "&sessionVariables=sql_mode='NO_BACKSLASH_ESCAPES',time_zone='-03:30',"
+                        + (kind == TestStore.Kind.MYSQL ? "transaction" : "tx") + "_isolation='" + isolation + "'";
+        };
+        pool = pool(type, url);
+        return store instanceof PostgresStore postgres ? Map.of("schema", postgres.schema) : Map.of();
+    }
+
+    private DataSource pool(Pool type, String url) throws SQLException {
+        switch (type) {
+            case HIKARI -> {
+                HikariDataSource hikari = new HikariDataSource();
+                hikari.setJdbcUrl(url);
+                hikari.setMaximumPoolSize(1);
+                open.push(hikari);
+                return hikari;
+            }
+            case TOMCAT -> {
+                var tomcat = new org.apache.tomcat.jdbc.pool.DataSource();
+                tomcat.setUrl(url);
+                tomcat.setDriverClassName(
+                        DriverManager.getDriver(url).getClass().getName());
+                tomcat.setInitialSize(1);
+                tomcat.setMinIdle(1);
+                tomcat.setMaxIdle(1);
+                tomcat.setMaxActive(1);
+                open.push(tomcat::close);
+                return tomcat;
+            }
+            case DBCP -> {
+                BasicDataSource dbcp = new BasicDataSource();
+                dbcp.setUrl(url);
+                dbcp.setMaxTotal(1);
+                open.push(dbcp);
+                return dbcp;
+            }
+            default -> {
+                ComboPooledDataSource c3p0 = new ComboPooledDataSource();
+                c3p0.setJdbcUrl(url);
+                c3p0.setInitialPoolSize(1);
+                c3p0.setMinPoolSize(1);
+                c3p0.setMaxPoolSize(1);
+                open.push(c3p0::close);
+                return c3p0;
+            }
+        }
+    }
+
+    private static String echo(Connection connection) throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement("SELECT CONCAT(?, '')")) {
+            statement.setString(1, TEXT);
+            try (ResultSet row = statement.executeQuery()) {
+                row.next();
+                return row.getString(1);
+            }
+        }
+    }
+
+    /** What the driver and the server say about the pool's connection. */
+    private Map<String, String> state() {
+        Map<String, String> state = new TreeMap<>();
+        try (Connection connection = pool.getConnection()) {
+            // First, because any other response would repair the driver's quoting.
+            assertThat(echo(connection)).isEqualTo(TEXT);
+            state.put(
+                    "driver",
+                    List.of(
+                                    connection.getAutoCommit(),
+                                    connection.isReadOnly(),
+                                    connection.getTransactionIsolation(),
+                                    connection.getNetworkTimeout())
+                            .toString());
+            String settings = switch (kind) {
+                case POSTGRESQL -> "SELECT name, setting FROM pg_settings";
+                case H2 ->
+                    "SELECT ISOLATION_LEVEL, LOCK_TIMEOUT() FROM INFORMATION_SCHEMA.SESSIONS"
+                            + " WHERE SESSION_ID = SESSION_ID()";
+                default ->
+                    "SHOW SESSION VARIABLES WHERE Variable_name NOT IN"
+                            + " ('timestamp', 'pseudo_thread_id', 'rand_seed1', 'rand_seed2', 'statement_id')";
+            };
+            try (Statement statement = connection.createStatement();
+                    ResultSet rows = statement.executeQuery(settings)) {
+                while (rows.next()) {
+                    state.put(rows.getString(1), rows.getString(2));
+                }
+            }
+            return state;
+        } catch (SQLException e) {
+            throw new AssertionError("the application's query failed", e);
+        }
+    }
+
+    private Connection physical() throws SQLException {
+        try (Connection connection = pool.getConnection()) {
+            return Drivers.physical(connection);
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("setups")
+    void everyOperationLeavesTheConnectionAsItWas(TestStore.Kind kind, Pool type) throws Exception {
+        // With READ COMMITTED no restore follows Mortise's statement.
+        Map<String, String> options = start(kind, type, type == Pool.DBCP ? "SERIALIZABLE" : "READ-COMMITTED");
+        Map<String, String> before = state();
+        Connection first = physical();
+        Runnable unchanged = () -> assertThat(state()).isEqualTo(before);
+
+        try (LockBackend client = JdbcLocks.table(pool, options, context(Duration.ofSeconds(20)))) {
+            unchanged.run();
+            Operations.runAll(client, unchanged);
+        }
+        JdbcLocks.prune(pool, options, Duration.ofDays(1));
+
+        unchanged.run();
+        assertThat(physical())
+                .as("a healthy connection stays in the pool")
+                .isNotNull()
+                .isSameAs(first);
+    }
+
+    /** The network stalls at each request of an acquire in turn: the checks, the settings, the write and the restore. */
+    @ParameterizedTest
+    @MethodSource("setups")
+    void aTimeoutAtAnyRequestLeavesThePoolUsable(TestStore.Kind kind, Pool type) throws Exception {
+        Map<String, String> options = start(kind, type, "SERIALIZABLE");
+        Map<String, String> before = state();
+        JdbcLocks.table(pool, options, context(Duration.ofSeconds(20))).close();
+        AtomicInteger untilStall = new AtomicInteger();
+        DataSource stalling = proxy(
+                DataSource.class,
+                (method, arguments) -> beforeEachRequest(pool.getConnection(), () -> {
+                    if (untilStall.decrementAndGet() == 0) {
+                        network.replies(TcpProxy.Mode.HOLD);
+                    }
+                }));
+
+        try (LockBackend client =
+                Scene.surely(() -> JdbcLocks.table(stalling, options, context(Duration.ofMillis(500))))) {
+            int stalls = 0;
+            while (true) {
+                untilStall.set(stalls + 1);
+                Throwable failure = catchThrowable(() -> acquire(client, claim(TestStore.owner())));
+                boolean stalled = untilStall.getAndSet(0) <= 0;
+                network.replies(TcpProxy.Mode.PASS);
+                assertThat(state())
+                        .as("after a stall at request %d", stalls + 1)
+                        .isEqualTo(before);
+                if (failure != null) {
+                    assertThat(failure).isInstanceOf(LockStoreException.class);
+                }
+                if (stalled) {
+                    stalls++;
+                } else if (failure == null) {
+                    break;
+                }
+            }
+            assertThat(stalls).isPositive();
+        }
+    }
+
+    private static Connection beforeEachRequest(Connection connection, Runnable action) {
+        return proxy(Connection.class, (method, arguments) -> {
+            Object result = method.invoke(connection, arguments);
+            if (!(result instanceof Statement)) {
+                return result;
+            }
+            return proxy(method.getReturnType(), (call, parameters) -> {
+                if (call.getName().startsWith("execute")) {
+                    action.run();
+                }
+                return call.invoke(result, parameters);
+            });
+        });
+    }
+
+    /** HikariCP resets a connection to the isolation that it had before this statement, if a borrower uses the setter. */
+    @Test
+    void anIsolationFromThePoolsInitStatementStays() throws Exception {
+        Map<String, String> options = start(TestStore.Kind.MARIADB, Pool.HIKARI, "READ-UNCOMMITTED");
+        ((HikariDataSource) pool).setConnectionInitSql("SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE");
+        Map<String, String> before = state();
+
+        try (LockBackend client = JdbcLocks.table(pool, options)) {
+            Operations.runAll(client, () -> assertThat(state()).isEqualTo(before));
+        }
+    }
+
+    @Test
+    void behindPgBouncerTheApplicationsTransactionsStaySerializable() throws Exception {
+        PostgresServer server = new PostgresServer("default_transaction_isolation=serializable");
+        open.push(server);
+        PgBouncer bouncer = new PgBouncer(
+                server,
+                "pool_mode = transaction",
+                "default_pool_size = 4",
+                "server_round_robin = 1",
+                "ignore_startup_parameters = extra_float_digits");
+        open.push(bouncer);
+        server.sql("CREATE TABLE account AS SELECT 0 AS balance");
+        HikariDataSource shared = new HikariDataSource();
+        shared.setJdbcUrl("jdbc:postgresql://127.0.0.1:" + bouncer.port() + "/postgres?user=test&prepareThreshold=0");
+        open.push(shared);
+        LockBackend client = JdbcLocks.table(shared, Map.of(), context(Duration.ofSeconds(20)));
+        open.push(client);
+        ExecutorService threads = Executors.newCachedThreadPool();
+        open.push(threads::shutdownNow);
+
+        Callable<Void> depositor = () -> {
+            for (int i = 0; i < 40; i++) {
+                client.release(granted(client, claim(TestStore.owner())).claim());
+                await().pollInSameThread()
+                        .pollDelay(Duration.ZERO)
+                        .pollInterval(Duration.ofMillis(1))
+                        .atMost(Duration.ofMinutes(1))
+                        .until(() -> deposit(shared));
+            }
+            return null;
+        };
+        for (Future<Void> each : threads.invokeAll(Collections.nCopies(4, depositor))) {
+            each.get();
+        }
+
+        assertThat(server.text("SELECT balance FROM account")).isEqualTo("160");
+    }
+
+    /** A read and a write that only the isolation protects. Returns false after a serialization failure. */
+    private static boolean deposit(DataSource pool) throws SQLException {
+        try (Connection connection = pool.getConnection();
+                Statement statement = connection.createStatement()) {
+            connection.setAutoCommit(false);
+            String balance = JdbcTransactionLockTest.text(connection, "SELECT balance FROM account");
+            statement.execute("UPDATE account SET balance = " + balance + " + 1");
+            connection.commit();
+            return true;
+        } catch (SQLException e) {
+            if (!"40001".equals(e.getSQLState())) {
+                throw e;
+            }
+            return false;
+        }
+    }
+}
