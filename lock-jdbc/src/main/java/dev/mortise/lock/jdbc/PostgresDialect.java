@@ -230,14 +230,9 @@ class PostgresDialect extends ServerDialect {
                             "connect to the primary; with several hosts in the URL add targetServerType=primary",
                             null);
                 }
+                boolean proxied = isProxied(connection, row.getInt(12));
                 if (row.getString(2).equals("on")) {
-                    throw new Refusal(
-                            "transactions are read-only here",
-                            source.own()
-                                    ? "use a writable server"
-                                    : "ALTER ROLE … SET default_transaction_read_only = off, or use a"
-                                            + " writable DataSource",
-                            null);
+                    makeWritable(connection, source.own() && !proxied);
                 }
                 if (row.getInt(4) < OLDEST) {
                     throw new Refusal("the server is PostgreSQL " + row.getInt(4), "use " + OLDEST + " or later", null);
@@ -245,7 +240,7 @@ class PostgresDialect extends ServerDialect {
                 // Strategy advisory sets the isolation of its sessions.
                 isolate = strategy().equals(TABLE) && !row.getString(3).equals("read committed");
                 // A proxy may lend the server's session to others between two statements.
-                if (source.own() && strategy().equals(TABLE) && isProxied(connection, row.getInt(12))) {
+                if (source.own() && strategy().equals(TABLE) && proxied) {
                     Drivers.call(connection, Drivers.POSTGRES, "setPrepareThreshold", 0);
                 }
                 declare(
@@ -280,6 +275,28 @@ class PostgresDialect extends ServerDialect {
             // No lock has this name; a table with other columns fails here.
             statement.setString(1, "");
             statement.executeQuery().close();
+        }
+    }
+
+    /** Overrides the default of a role or database in a session of our own. The server's default marks a demoted primary. */
+    private static void makeWritable(Connection connection, boolean ownSession) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            try (ResultSet row = statement.executeQuery("SELECT 1 FROM pg_catalog.pg_settings WHERE name ="
+                    + " 'default_transaction_read_only' AND source IN ('configuration file', 'command line')")) {
+                if (row.next()) {
+                    throw Refusal.temporary(
+                            "the server has default_transaction_read_only on, as a demoted primary does",
+                            "connect to the primary, or ALTER ROLE … SET default_transaction_read_only = off",
+                            null);
+                }
+            }
+            if (!ownSession) {
+                throw new Refusal(
+                        "transactions are read-only here",
+                        "ALTER ROLE … SET default_transaction_read_only = off, or use a writable DataSource",
+                        null);
+            }
+            statement.execute("SET default_transaction_read_only = off");
         }
     }
 

@@ -208,7 +208,7 @@ final class PostgresUrl implements ServerDialect.Source {
         }
         // With the connection, so that there is no round trip, no moment without, and nothing left in a proxy's pool.
         // Above the role's and the database's own. The server gives a statement up before we do.
-        String settings = "-c default_transaction_isolation=read\\ committed -c default_transaction_read_only=off"
+        String settings = "-c default_transaction_isolation=read\\ committed"
                 + " -c lock_timeout=" + TableConnections.LONGEST_WAIT + " -c statement_timeout="
                 + Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
         String before = properties.getProperty("options");

@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -102,6 +103,28 @@ class MaintenanceTest {
                     assertThat(client.renew(List.of(held)).live()).hasSize(1);
                 }
             });
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"advisory", "table"})
+    void aPostgresServerThatWasMadeReadOnlyGrantsAndRenewsNothing(String strategy) {
+        PostgresServer server = closing(new PostgresServer());
+        PostgresStore store = closing(new PostgresStore(server, strategy));
+        LockBackend client = store.client();
+        Grant held = granted(client, claim("held"));
+
+        server.sql("ALTER SYSTEM SET default_transaction_read_only = on", "SELECT pg_reload_conf()");
+        await().until(() -> server.text("SHOW default_transaction_read_only").equals("on"));
+
+        List<ThrowingCallable> calls =
+                List.of(() -> acquire(client, claim("new")), () -> client.renew(List.of(held)), store::client);
+        for (ThrowingCallable call : calls) {
+            assertThatThrownBy(call)
+                    .hasMessageContaining("connect to the primary")
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.isTransient()).isTrue());
         }
     }
 
