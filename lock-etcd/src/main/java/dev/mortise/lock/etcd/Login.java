@@ -14,6 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -44,9 +45,9 @@ final class Login {
     private final AtomicReference<Token> current = new AtomicReference<>(new Token(null));
     private final Connections connections;
     private final @Nullable String user;
-    private final String password;
+    private final Supplier<String> password;
 
-    Login(Connections connections, @Nullable String user, String password) {
+    Login(Connections connections, @Nullable String user, Supplier<String> password) {
         this.connections = connections;
         this.user = user;
         this.password = password;
@@ -81,7 +82,7 @@ final class Login {
         }
         AuthenticateRequest request = AuthenticateRequest.newBuilder()
                 .setName(user)
-                .setPassword(password)
+                .setPassword(password.get())
                 .build();
         // A server rejects even a login if it carries a stale token.
         CompletableFuture<AuthenticateResponse> response =

@@ -1,5 +1,9 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.LockClient;
+import org.junit.jupiter.api.io.TempDir;
+import java.nio.file.Path;
+import java.nio.file.Files;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -144,6 +148,23 @@ class EtcdRightsTest {
         assertThat(backend.advance(Holds.claim(name, LEASE), Long.MAX_VALUE, 1)).isEmpty();
         assertThat(backend.release(heir.claim())).isTrue();
         assertThat(backend.release(heir.claim())).isFalse();
+    }
+
+    /** A password change ends the user's auth tokens, so the client must log in again. */
+    @Test
+    void aRotatedPasswordFileKeepsTheClientWorking(@TempDir Path folder) throws Exception {
+        user("rotating", "secret", "readwrite", RIGHTS);
+        Path file = Files.writeString(folder.resolve("password"), "secret");
+        Map<String, String> login = Map.of("user", "rotating", "password-file", file.toString());
+        try (LockClient locks = LockClient.connect("etcd://127.0.0.1:" + server.port(), login)) {
+            long before = locks.lock("rotation").call(lease -> lease.token());
+
+            Files.writeString(file, "secret2");
+            root("user", "delete", "rotating");
+            user("rotating", "secret2", "readwrite", RIGHTS);
+
+            assertThat(locks.lock("rotation").call(lease -> lease.token())).isGreaterThan(before);
+        }
     }
 
     @Test

@@ -22,7 +22,7 @@ class GrpcTransportTest {
         List<Connections.Address> nobody = List.of(
                 new Connections.Address("127.0.0.1", Ports.free()), new Connections.Address("127.0.0.1", Ports.free()));
         Connections connections = new Connections("etcd://nobody", nobody, null, Duration.ofMillis(250));
-        Transport wire = new GrpcTransport(connections, new Login(connections, null, ""), 1);
+        Transport wire = new GrpcTransport(connections, new Login(connections, null, () -> ""), 1);
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> all = new ArrayList<>();
         AtomicBoolean over = new AtomicBoolean();

@@ -23,7 +23,7 @@ final class Intercepted {
     Intercepted(List<Connections.Address> addresses, BackendContext context) {
         Settings settings = new Settings(StoredLayout.PREFIX, context);
         Connections connections = new Connections("etcd://intercepted", addresses, null, context.callTimeout());
-        real = new GrpcTransport(connections, new Login(connections, null, ""), settings.resendAfter());
+        real = new GrpcTransport(connections, new Login(connections, null, () -> ""), settings.resendAfter());
         onTxn = real::txn;
         Object proxy = Proxy.newProxyInstance(
                 Transport.class.getClassLoader(),

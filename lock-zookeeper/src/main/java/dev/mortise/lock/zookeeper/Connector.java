@@ -1,5 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
+import java.util.Arrays;
+import java.nio.ByteBuffer;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.io.IOException;
@@ -29,6 +31,7 @@ class Connector {
     static final class Login {
         private final String scheme;
         private final byte[] secret;
+        private final Supplier<byte[]> current;
 
         /**
          * @param secret for the scheme {@code digest} {@code user:password}
@@ -36,6 +39,14 @@ class Connector {
         Login(String scheme, byte[] secret) {
             this.scheme = scheme;
             this.secret = secret.clone();
+            current = () -> this.secret;
+        }
+
+        /** A login whose secret may be rotated. */
+        Login(String scheme, Supplier<byte[]> current) {
+            this.scheme = scheme;
+            this.current = current;
+            secret = current.get();
         }
     }
 
@@ -91,6 +102,19 @@ class Connector {
             handle.addAuthInfo(login.scheme, login.secret);
         }
         return handle;
+    }
+
+    /**
+     * Adds the rotated secrets that the session lacks. It keeps the earlier ones, because each password is an identity of
+     * its own, and existing nodes may still belong to it.
+     */
+    void addRotatedLogins(ZooKeeper handle, Set<ByteBuffer> added) {
+        for (Login login : logins) {
+            byte[] current = login.current.get();
+            if (!Arrays.equals(current, login.secret) && added.add(ByteBuffer.wrap(current))) {
+                handle.addAuthInfo(login.scheme, current);
+            }
+        }
     }
 
     /**

@@ -1,5 +1,8 @@
 package dev.mortise.lock.zookeeper;
 
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.Set;
+import java.nio.ByteBuffer;
 import dev.mortise.lock.spi.BackendContext;
 import java.io.IOException;
 import java.lang.System.Logger;
@@ -81,6 +84,8 @@ final class Session {
     private final Rights rights;
     private final LongSupplier ticker;
     private final ZooKeeper handle;
+    private final Connector connector;
+    private final Set<ByteBuffer> rotatedLogins = ConcurrentHashMap.newKeySet();
 
     /** The bytes of the paths of all nodes that this session owns, or may. */
     private final AtomicInteger pathBytes = new AtomicInteger();
@@ -103,6 +108,8 @@ final class Session {
         rights = connector.rights();
         link = new Link(connector, timeoutMillis, tau, context);
         handle = link.handle();
+        this.connector = connector;
+        connector.addRotatedLogins(handle, rotatedLogins);
         lastWrite = link.made();
         lastBeat = link.made();
         lastCheck = link.made();
@@ -182,6 +189,9 @@ final class Session {
                     data == null ? "" : new String(data, StandardCharsets.UTF_8));
             if (write && answer.isFine()) {
                 lastWrite = ticker.getAsLong();
+            }
+            if (answer.is(Code.NOAUTH)) {
+                connector.addRotatedLogins(handle, rotatedLogins);
             }
             link.completed(answer, write);
             reply.complete(answer);

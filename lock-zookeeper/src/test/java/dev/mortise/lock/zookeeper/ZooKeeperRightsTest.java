@@ -1,5 +1,11 @@
 package dev.mortise.lock.zookeeper;
 
+import static org.awaitility.Awaitility.await;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import org.junit.jupiter.api.io.TempDir;
+import java.nio.file.Path;
+import java.nio.file.Files;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -272,6 +278,22 @@ class ZooKeeperRightsTest {
                     .contains("NOAUTH", PATH + "/mortise", "docs/stores/zookeeper.md");
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);
             assertThat(backend.release(held.claim())).isTrue();
+        }
+    }
+
+    @Test
+    void aRotatedPasswordFileKeepsTheClientWorking(@TempDir Path folder) throws Exception {
+        Path file = Files.writeString(folder.resolve("password"), "secret");
+        Map<String, String> login = Map.of("user", "least", "password-file", file.toString());
+        try (LockClient locks = LockClient.connect("zookeeper://" + server.connectString() + PATH, login);
+                Lease held = locks.lock("held").acquire()) {
+            Files.writeString(file, "rotated");
+            give(PATH + "/mortise", Perms.ALL, "least", "rotated");
+
+            assertThat(locks.lock("new session").withLease(Duration.ofSeconds(5)).tryRun(lease -> {})).isTrue();
+            // The running session learns of the rotation from its first refusal.
+            await().ignoreException(LockStoreException.class).until(() -> locks.lock("same session").tryRun(lease -> {}));
+            assertThat(held.release()).isTrue();
         }
     }
 
