@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 
 /** Injects faults into the servers of a {@link Store} and the network to them. Must be thread-safe. */
 public interface Faults {
@@ -93,6 +94,15 @@ public interface Faults {
      */
     default Collection<TcpProxy> clientProxies() {
         return List.of();
+    }
+
+    /**
+     * Recognizes a chunk of data from a server, decoded as ISO 8859-1, that is one whole notification. For rule 8.4 the
+     * {@link #clientProxies} drop such chunks and keep their connections working. Empty if this setup cannot tell
+     * notifications from responses; the kit then only drops whole connections.
+     */
+    default Optional<Predicate<String>> notifications() {
+        return Optional.empty();
     }
 
     /** How many members a rolling restart (rule 8.2) goes through; zero if the store is not replicated. */

@@ -47,8 +47,15 @@ final class NetworkTrials {
         return ROUNDS;
     }
 
-    /** One waiter's lock is evicted, so no notification is sent. Another's is released over a dead connection. */
+    /**
+     * One waiter's lock is evicted. If the store sends a notification for that, the proxies drop it from the live
+     * connection. Another waiter's lock is released while its connections are dead.
+     */
     static int lostNotifications(Trial trial) throws Exception {
+        trial.store()
+                .faults()
+                .flatMap(Faults::notifications)
+                .ifPresent(each -> trial.proxies().forEach(proxy -> trial.closeLater(proxy.dropReplies(each))));
         // Its first renewal, which would notice the eviction, comes after the time limit.
         LockClient holder = trial.client(60);
         Lease evicted = trial.hold(holder);

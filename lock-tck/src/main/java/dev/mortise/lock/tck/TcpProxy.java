@@ -71,6 +71,7 @@ public final class TcpProxy implements AutoCloseable {
     private volatile Duration delay = Duration.ZERO;
     private volatile boolean refuse;
     private volatile long jitter;
+    private volatile @Nullable Predicate<String> unwanted;
 
     /** Starts a proxy for the server at this loopback port. The server need not be running yet. */
     public TcpProxy(int serverPort) throws IOException {
@@ -145,6 +146,12 @@ public final class TcpProxy implements AutoCloseable {
     AutoCloseable jitterRequests(Duration most) {
         jitter = most.toNanos();
         return () -> jitter = 0;
+    }
+
+    /** Discards the matching chunks from the server and forwards all others, until the result is closed. */
+    AutoCloseable dropReplies(Predicate<String> matching) {
+        unwanted = matching;
+        return () -> unwanted = null;
     }
 
     /**
@@ -335,6 +342,10 @@ public final class TcpProxy implements AutoCloseable {
                     if (lost != null) {
                         lost.befell = true;
                         return;
+                    }
+                    Predicate<String> drop = unwanted;
+                    if (drop != null && drop.test(new String(bytes, 0, n, StandardCharsets.ISO_8859_1))) {
+                        continue;
                     }
                     if (!delay.isZero()) {
                         Thread.sleep(delay.toMillis(), delay.toNanosPart() % 1_000_000);

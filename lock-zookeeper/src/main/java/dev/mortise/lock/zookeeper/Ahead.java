@@ -79,6 +79,14 @@ final class Ahead implements Watcher {
         }
     }
 
+    /** A read found the node gone. If no event has reported that, one was lost, and others may have been. */
+    void missing(String path) {
+        synchronized (this) {
+            doubt |= left.contains(path);
+        }
+        gone(path);
+    }
+
     /** Those that nobody told of yet. */
     synchronized List<String> left() {
         return List.copyOf(left);

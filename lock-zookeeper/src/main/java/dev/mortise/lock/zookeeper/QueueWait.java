@@ -25,6 +25,9 @@ final class QueueWait {
 
     private static final Duration PAUSE = Duration.ofMillis(50);
 
+    /** Bounds the delay from a lost watch event or a dead connection. */
+    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+
     private final ClaimState state;
 
     /** The deadline for setting watches: the patience, but at least one call timeout. */
@@ -121,6 +124,7 @@ final class QueueWait {
     private boolean awaitTurn(Session session, Ahead ahead, String before) throws StoreFailure, InterruptedException {
         boolean watched = false;
         long connection = session.link().connection();
+        Deadline nextCheck = Deadline.after(CHECK_INTERVAL);
         try {
             while (true) {
                 sessions.requireOpen();
@@ -155,6 +159,10 @@ final class QueueWait {
                         && settings.context().nanoTime() - session.link().lastAnswer() > settings.callTimeout()) {
                     throw Failures.silence("no response for longer than the session timeout");
                 }
+                if (nextCheck.isOver()) {
+                    nextCheck = Deadline.after(CHECK_INTERVAL);
+                    check(session, ahead);
+                }
                 try {
                     // Wake up regularly to check the session.
                     ahead.come.get(
@@ -172,6 +180,18 @@ final class QueueWait {
             if (watched && !ahead.come.isDone()) {
                 ahead.left().forEach(path -> session.forget(path, ahead));
             }
+        }
+    }
+
+    /** Reads the watched nodes, without waiting. Unlike a listing, the cost does not grow with the queue. */
+    private static void check(Session session, Ahead ahead) {
+        for (String path : ahead.left()) {
+            Object unused = session.exists(path).thenAccept(reply -> {
+                if (reply.is(Code.NONODE)) {
+                    ahead.missing(path);
+                    session.forget(path, ahead);
+                }
+            });
         }
     }
 

@@ -10,7 +10,6 @@ import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 import org.apache.zookeeper.CreateMode;
@@ -76,9 +75,6 @@ final class Session {
 
     private static final byte[] NOTHING = {};
 
-    /** A waiter sends a request this often, to notice a dead connection. */
-    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
-
     private final long lease;
     private final Link link;
     private final Rights rights;
@@ -94,7 +90,6 @@ final class Session {
     private volatile long lastBeat;
 
     private volatile long lastWrite;
-    private volatile long lastCheck;
 
     /**
      * Starts connecting.
@@ -112,7 +107,6 @@ final class Session {
         connector.addRotatedLogins(handle, rotatedLogins);
         lastWrite = link.made();
         lastBeat = link.made();
-        lastCheck = link.made();
     }
 
     Link link() {
@@ -154,9 +148,6 @@ final class Session {
         if (now - lastWrite > grantedLease() / 3 && now - lastBeat > grantedLease() / 12) {
             lastBeat = now;
             Object unused = write(path, data);
-        } else if (now - link.lastAnswer() > CHECK_INTERVAL && now - lastCheck > CHECK_INTERVAL) {
-            lastCheck = now;
-            Object unused = exists(path);
         }
     }
 

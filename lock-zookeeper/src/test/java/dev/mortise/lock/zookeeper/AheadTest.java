@@ -55,4 +55,13 @@ class AheadTest {
         assertThat(last.come).isDone();
         assertThat(last.isSure()).isFalse();
     }
+
+    /** The event for the own node may have been lost too. */
+    @Test
+    void notAfterALostEvent() {
+        two.missing("/a");
+        removed(two, "/b");
+        assertThat(two.come).isDone();
+        assertThat(two.isSure()).isFalse();
+    }
 }

@@ -5,6 +5,8 @@ import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
@@ -17,6 +19,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -76,6 +79,15 @@ class ZooKeeperFaults implements Faults {
     @Override
     public Collection<TcpProxy> clientProxies() {
         return networks;
+    }
+
+    /** A frame is its length in four bytes, and then a request id, which is -1 for a watch event. */
+    @Override
+    public Optional<Predicate<String>> notifications() {
+        return Optional.of(chunk -> {
+            ByteBuffer frame = StandardCharsets.ISO_8859_1.encode(chunk);
+            return frame.limit() > 8 && frame.getInt(0) == frame.limit() - 4 && frame.getInt(4) == -1;
+        });
     }
 
     @Override

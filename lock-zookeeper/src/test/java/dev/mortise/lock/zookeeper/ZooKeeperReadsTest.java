@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.zookeeper.AsyncCallback;
 import org.apache.zookeeper.CreateMode;
@@ -31,6 +32,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** When the queue is read and when not, request by request; and what happens where it must not be left out. */
 class ZooKeeperReadsTest {
@@ -69,6 +72,9 @@ class ZooKeeperReadsTest {
         final List<String> requests = new ArrayList<>();
         final ZooKeeperBackend backend;
 
+        /** How many of the next watch events never reach the backend. */
+        final AtomicInteger eventsToLose = new AtomicInteger();
+
         Client() {
             clients.add(this);
             try {
@@ -82,7 +88,7 @@ class ZooKeeperReadsTest {
                             () -> "127.0.0.1:" + way.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
                         ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
-                            return new Told(hosts(), timeoutMillis, watcher, provider, requests);
+                            return new Told(hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
                         }
                     },
                     "",
@@ -152,10 +158,19 @@ class ZooKeeperReadsTest {
         private final List<String> requests;
         private final AtomicInteger making = new AtomicInteger();
 
-        Told(String hosts, int timeoutMillis, Watcher watcher, Hosts provider, List<String> requests)
+        private final AtomicInteger eventsToLose;
+
+        Told(
+                String hosts,
+                int timeoutMillis,
+                Watcher watcher,
+                Hosts provider,
+                List<String> requests,
+                AtomicInteger eventsToLose)
                 throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
             this.requests = requests;
+            this.eventsToLose = eventsToLose;
         }
 
         private void tell(String request) {
@@ -197,7 +212,12 @@ class ZooKeeperReadsTest {
         public void getChildren(
                 String path, Watcher watcher, AsyncCallback.Children2Callback callback, Object context) {
             tell("watch");
-            super.getChildren(path, watcher, callback, context);
+            Watcher lossy = event -> {
+                if (event.getType() == Watcher.Event.EventType.None || eventsToLose.getAndDecrement() <= 0) {
+                    watcher.process(event);
+                }
+            };
+            super.getChildren(path, eventsToLose.get() > 0 ? lossy : watcher, callback, context);
         }
 
         @Override
@@ -495,5 +515,27 @@ class ZooKeeperReadsTest {
         assertThat(wait.get().claim()).isEqualTo(claim);
         assertThat(a.asked()).last().isEqualTo("look");
         a.release(claim);
+    }
+
+    /** The waiter watches one node, several nodes, or only its predecessor. */
+    @ParameterizedTest
+    @ValueSource(ints = {0, Ahead.FEW - 1, Ahead.FEW})
+    void aLostWatchEventDoesNotBlockTheQueue(int waitersAhead) throws Exception {
+        Client b = new Client();
+        Claim held = b.take();
+        List<FutureTask<Grant>> ahead = new ArrayList<>();
+        for (int i = 0; i < waitersAhead; i++) {
+            ahead.add(b.waits(claim()));
+        }
+        a.eventsToLose.set(1);
+        FutureTask<Grant> wait = a.waits(claim());
+        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Ahead.FEW ? waitersAhead + 2 : 1));
+
+        b.release(held);
+        for (FutureTask<Grant> each : ahead) {
+            b.release(each.get().claim());
+        }
+
+        a.release(wait.get(LEASE.toSeconds() / 2, TimeUnit.SECONDS).claim());
     }
 }
