@@ -37,6 +37,9 @@ final class Hold {
      */
     static final long PASSED_WITHIN = 10_000_000;
 
+    /** The most by which a limited hold ends early to save a renewal. */
+    private static final long LATENCY = 250_000_000;
+
     private final Claim claim;
 
     /** What users get: the store's token, and the turn. */
@@ -82,7 +85,15 @@ final class Hold {
 
     /** The first lease of a claim. */
     Hold(Grant grant, TokenScale tokens, long lastInLine, long holdAtMost, long now, Caller caller) {
-        this(grant, tokens, 0, now, lastInLine, holdAtMost, grant.since(), now, caller);
+        this(grant, tokens, 0, now, lastInLine, holdAtMost, start(grant, holdAtMost, now), now, caller);
+    }
+
+    /**
+     * From when the limit must be covered by leases. A renewal makes a dead holder's claim outlast the limit, so none is
+     * sent to make up for the latency of the acquire. A shared lease or a session can be much older than that.
+     */
+    private static long start(Grant grant, long holdAtMost, long now) {
+        return Nanos.later(grant.since(), now - Math.min(holdAtMost / 10, LATENCY));
     }
 
     private Hold(

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.time.Instant;
@@ -134,5 +136,23 @@ class HandoverTest {
         assertThatThrownBy(() -> LockStores.of(without).withHandover(Stakes.LOW))
                 .isInstanceOf(StakesNotMetException.class)
                 .hasMessageContaining("BEST_EFFORT without hand-over");
+    }
+
+    /** A shared lease or a session can be older than the acquire. */
+    @ParameterizedTest
+    @ValueSource(ints = {10, 20, 30})
+    void aDeadlineCountsFromTheAcquireAndNotFromAnOlderLease(int leaseSeconds) throws Exception {
+        LockClient aged = client(ChangedBackend.of(store, "acquire", result -> {
+            Grant grant = ((Attempt) result).grant().orElseThrow();
+            return Attempt.granted(grant.renewed(grant.since() - grant.lease().toNanos() * 2 / 5));
+        }));
+        Lease lease = aged.lock("cart")
+                .withLease(Duration.ofSeconds(leaseSeconds))
+                .holdAtMost(Duration.ofSeconds(20))
+                .acquire();
+        time.advance(Duration.ofMillis(19_500));
+        assertThat(lease.isHeld()).isTrue();
+        time.advance(Duration.ofMillis(500));
+        assertThat(lease.isHeld()).isFalse();
     }
 }
