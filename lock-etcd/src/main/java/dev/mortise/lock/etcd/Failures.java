@@ -106,6 +106,12 @@ final class Failures {
                     "check etcd's alarms, and do not rely on the cluster until they are resolved",
                     failure);
         }
+        // Only this member refuses. From 3.6 these have the code FAILED_PRECONDITION, which is otherwise permanent.
+        if (Stream.of("not supported for learner", "etcdserver: not capable", "etcdserver: not leader")
+                .anyMatch(lower::contains)) {
+            return StoreFailure.unavailable(
+                    server + ": " + said, "list voting members that have finished starting", sent, failure);
+        }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
             return tls.orEffect(sent);

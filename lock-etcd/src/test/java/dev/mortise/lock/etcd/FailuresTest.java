@@ -18,4 +18,15 @@ class FailuresTest {
         assertThat(Failures.of(failure, "server", false, Failures.Kind.PLAIN).advice())
                 .contains("use etcds://");
     }
+
+    /** The refusals of etcd 3.6 with this code that another member, or a later attempt, does not repeat. */
+    @ParameterizedTest
+    @ValueSource(strings = {"rpc not supported for learner", "not capable", "not leader"})
+    void aMemberThatCannotServeIsUnavailable(String message) {
+        Throwable failure = Status.FAILED_PRECONDITION
+                .withDescription("etcdserver: " + message)
+                .asException();
+        assertThat(Failures.of(failure, "server", true, Failures.Kind.PLAIN).isUnavailable())
+                .isTrue();
+    }
 }
