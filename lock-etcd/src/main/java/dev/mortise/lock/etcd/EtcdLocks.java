@@ -46,6 +46,7 @@ public final class EtcdLocks {
     public static LockBackend over(Client client, String prefix, BackendContext context) {
         Objects.requireNonNull(client, "client");
         String checked = StoredLayout.requirePrefix(Objects.requireNonNull(prefix, "prefix"));
-        return new EtcdBackend(new JetcdTransport(client, checked), new Settings(checked, context)).opened();
+        Settings settings = new Settings(checked, context);
+        return new EtcdBackend(new JetcdTransport(client, checked, settings.resendAfter()), settings).opened();
     }
 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import com.google.protobuf.ByteString;
 import dev.mortise.lock.etcd.Connections.Server;
 import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.etcd.Transport.Ttl;
@@ -8,9 +9,13 @@ import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.KVGrpc;
 import io.etcd.jetcd.api.KeyValue;
 import io.etcd.jetcd.api.LeaseGrantRequest;
+import io.etcd.jetcd.api.LeaseGrantResponse;
 import io.etcd.jetcd.api.LeaseGrpc;
 import io.etcd.jetcd.api.LeaseKeepAliveRequest;
+import io.etcd.jetcd.api.LeaseKeepAliveResponse;
 import io.etcd.jetcd.api.LeaseTimeToLiveRequest;
+import io.etcd.jetcd.api.LeaseTimeToLiveResponse;
+import io.etcd.jetcd.api.ResponseHeader;
 import io.etcd.jetcd.api.ResponseOp;
 import io.etcd.jetcd.api.TxnRequest;
 import io.etcd.jetcd.api.TxnResponse;
@@ -32,6 +37,7 @@ final class GrpcTransport implements Transport {
     /** Guarded by this. */
     private @Nullable WatchStream watches;
 
+    private final ClusterId cluster = new ClusterId();
     private final Connections connections;
     private final Login login;
     private final long resendAfter;
@@ -78,7 +84,7 @@ final class GrpcTransport implements Transport {
 
     @Override
     public CompletableFuture<Result> txn(TxnRequest request) {
-        return send(KVGrpc.getTxnMethod(), request, GrpcTransport::result);
+        return send(KVGrpc.getTxnMethod(), request, TxnResponse::getHeader, GrpcTransport::result);
     }
 
     private static Result result(TxnResponse response) {
@@ -108,6 +114,7 @@ final class GrpcTransport implements Transport {
         return send(
                 LeaseGrpc.getLeaseGrantMethod(),
                 LeaseGrantRequest.newBuilder().setTTL(seconds).build(),
+                LeaseGrantResponse::getHeader,
                 response -> new Ttl(
                         response.getID(),
                         response.getTTL(),
@@ -122,6 +129,7 @@ final class GrpcTransport implements Transport {
         return send(
                 LeaseGrpc.getLeaseKeepAliveMethod(),
                 LeaseKeepAliveRequest.newBuilder().setID(lease).build(),
+                LeaseKeepAliveResponse::getHeader,
                 response ->
                         new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
     }
@@ -131,16 +139,33 @@ final class GrpcTransport implements Transport {
         return send(
                 LeaseGrpc.getLeaseTimeToLiveMethod(),
                 LeaseTimeToLiveRequest.newBuilder().setID(lease).build(),
+                LeaseTimeToLiveResponse::getHeader,
                 response ->
                         new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
     }
 
+    @Override
+    public CompletableFuture<List<String>> keysOf(long lease) {
+        return send(
+                LeaseGrpc.getLeaseTimeToLiveMethod(),
+                LeaseTimeToLiveRequest.newBuilder().setID(lease).setKeys(true).build(),
+                LeaseTimeToLiveResponse::getHeader,
+                response -> response.getKeysList().stream()
+                        .map(ByteString::toStringUtf8)
+                        .toList());
+    }
+
     /** Reports a stale token only after the login, so that the caller's retry carries the new one. */
-    private <Q, R, T> CompletableFuture<T> send(MethodDescriptor<Q, R> method, Q request, Function<R, T> convert) {
+    private <Q, R, T> CompletableFuture<T> send(
+            MethodDescriptor<Q, R> method, Q request, Function<R, ResponseHeader> header, Function<R, T> convert) {
         Server server = current();
         Login.Token token = login.token();
         CompletableFuture<R> response = connections.send(server, method, request, token.value());
-        CompletableFuture<T> result = response.thenApply(convert).exceptionallyCompose(thrown -> {
+        CompletableFuture<T> checked = response.thenApply(value -> {
+            cluster.check(header.apply(value).getClusterId(), server.shown());
+            return convert.apply(value);
+        });
+        CompletableFuture<T> result = checked.exceptionallyCompose(thrown -> {
             StoreFailure failure = Failures.unwrap(thrown);
             if (!login.cures(failure, token)) {
                 return CompletableFuture.failedFuture(failure);
@@ -184,7 +209,8 @@ final class GrpcTransport implements Transport {
                             WatchGrpc.getWatchMethod(),
                             CallOptions.DEFAULT,
                             login.token().value()),
-                    position);
+                    position,
+                    cluster);
             watches.start();
         }
         return watches;
@@ -202,7 +228,7 @@ final class GrpcTransport implements Transport {
         Login.Token none = login.token();
         // One failure per server, so that an outage is reported at once.
         new Call<>(this, resendAfter, () -> login.replace(none, current())).await(limit, servers());
-        return Probe.run(connections, login.token().value(), resendAfter, limit);
+        return Probe.run(connections, cluster, login.token().value(), resendAfter, limit);
     }
 
     @Override

@@ -24,13 +24,12 @@ import java.util.concurrent.CompletableFuture;
 final class JetcdOps {
     private JetcdOps() {}
 
-    static CompletableFuture<Result> commit(KV client, TxnRequest request) {
+    static CompletableFuture<TxnResponse> commit(KV client, TxnRequest request) {
         return client.txn()
                 .If(request.getCompareList().stream().map(JetcdOps::compare).toArray(Cmp[]::new))
                 .Then(request.getSuccessList().stream().map(JetcdOps::op).toArray(Op[]::new))
                 .Else(request.getFailureList().stream().map(JetcdOps::op).toArray(Op[]::new))
-                .commit()
-                .thenApply(JetcdOps::result);
+                .commit();
     }
 
     private static Cmp compare(Compare compare) {
@@ -87,7 +86,7 @@ final class JetcdOps {
         return Op.get(ByteSequence.from(range.getKey()), option.build());
     }
 
-    private static Result result(TxnResponse response) {
+    static Result result(TxnResponse response) {
         return new Result(
                 response.isSucceeded(),
                 response.getGetResponses().stream()

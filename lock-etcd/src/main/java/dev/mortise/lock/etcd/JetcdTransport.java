@@ -6,6 +6,7 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
+import io.etcd.jetcd.Response;
 import io.etcd.jetcd.Watch;
 import io.etcd.jetcd.api.TxnRequest;
 import io.etcd.jetcd.common.exception.EtcdException;
@@ -13,27 +14,37 @@ import io.etcd.jetcd.options.LeaseOption;
 import io.etcd.jetcd.options.WatchOption;
 import io.grpc.StatusException;
 import io.grpc.StatusRuntimeException;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Sends requests through the application's jetcd client, which chooses the server and logs in. */
 final class JetcdTransport implements Transport {
     static final String SHOWN = "etcd by the application's jetcd client";
 
+    /** Enough requests for jetcd's round robin to reach every member. */
+    private static final int PROBES = 9;
+
+    private final ClusterId cluster = new ClusterId();
     private final AtomicInteger connection = new AtomicInteger();
     private final Map<Watching, Watch.Watcher> watchers = new ConcurrentHashMap<>();
     private volatile boolean closed;
     private final Client client;
     private final String prefix;
+    private final long resendAfter;
 
-    JetcdTransport(Client client, String prefix) {
+    JetcdTransport(Client client, String prefix, long resendAfter) {
+        this.resendAfter = resendAfter;
         this.client = client;
         this.prefix = prefix;
     }
@@ -72,7 +83,7 @@ final class JetcdTransport implements Transport {
 
     @Override
     public CompletableFuture<Result> txn(TxnRequest request) {
-        return send(() -> JetcdOps.commit(client.getKVClient(), request));
+        return send(() -> JetcdOps.commit(client.getKVClient(), request)).thenApply(JetcdOps::result);
     }
 
     @Override
@@ -96,10 +107,7 @@ final class JetcdTransport implements Transport {
                     }
                     if (failure instanceof Failures.StaleToken) {
                         // jetcd replaces its token after a failed read, but not after a failed keep-alive.
-                        return txn(TxnRequest.newBuilder()
-                                        .addSuccess(Ops.get(prefix + "//"))
-                                        .build())
-                                .thenCompose(read -> CompletableFuture.failedFuture(failure));
+                        return txn(anyRead()).thenCompose(read -> CompletableFuture.failedFuture(failure));
                     }
                     return CompletableFuture.failedFuture(failure);
                 });
@@ -112,7 +120,34 @@ final class JetcdTransport implements Transport {
                         new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
     }
 
-    private static <T> CompletableFuture<T> send(Supplier<CompletableFuture<T>> request) {
+    /** jetcd leaves its namespace in these keys. */
+    @Override
+    public CompletableFuture<List<String>> keysOf(long lease) {
+        LeaseOption withKeys = LeaseOption.builder().withAttachedKeys().build();
+        return send(() -> client.getLeaseClient().timeToLive(lease, withKeys))
+                .thenApply(response -> response.getKeys().stream()
+                        .map(key -> key.toString(StandardCharsets.UTF_8))
+                        .map(key -> key.substring(Math.max(0, key.indexOf(prefix + "//"))))
+                        .toList());
+    }
+
+    private TxnRequest anyRead() {
+        return TxnRequest.newBuilder().addSuccess(Ops.get(prefix + "//")).build();
+    }
+
+    /** An error has no cluster id, so a lease counts as unknown only if jetcd's next member says so too. */
+    private <T extends Response> CompletableFuture<T> send(Supplier<CompletableFuture<T>> request) {
+        return sendOnce(request)
+                .exceptionallyCompose(failure -> Failures.unwrap(failure) instanceof Failures.LeaseGone && !closed
+                        ? sendOnce(request)
+                        : CompletableFuture.failedFuture(failure))
+                .thenApply(response -> {
+                    cluster.check(response.getHeader().getClusterId(), SHOWN);
+                    return response;
+                });
+    }
+
+    private static <T> CompletableFuture<T> sendOnce(Supplier<CompletableFuture<T>> request) {
         try {
             return request.get().exceptionallyCompose(failure -> CompletableFuture.failedFuture(classify(failure)));
         } catch (EtcdException | IllegalStateException | RejectedExecutionException e) {
@@ -187,9 +222,27 @@ final class JetcdTransport implements Transport {
         }
     }
 
-    /** jetcd does not reveal its endpoints. */
+    /** jetcd does not reveal its endpoints, so this compares the members that respond to a few reads. */
     @Override
-    public Set<String> probe(Deadline limit) {
+    public Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException {
+        // jetcd connects and logs in with its first request.
+        new Call<>(this, resendAfter, () -> txn(anyRead())).await(limit);
+        List<CompletableFuture<Boolean>> accepted = Stream.generate(
+                        () -> sendOnce(() -> JetcdOps.commit(client.getKVClient(), anyRead()))
+                                .handle((response, failure) -> failure != null
+                                        || cluster.accepts(response.getHeader().getClusterId())))
+                .limit(PROBES)
+                .toList();
+        Deadline grace = limit.part(resendAfter);
+        for (CompletableFuture<Boolean> each : accepted) {
+            try {
+                if (!grace.get(each)) {
+                    throw ClusterId.twoClusters("its endpoints");
+                }
+            } catch (TimeoutException e) {
+                // A member that is down does not prevent connecting.
+            }
+        }
         return Set.of();
     }
 

@@ -32,7 +32,8 @@ final class Probe {
      *
      * @param grace the nanoseconds after which one response is enough
      */
-    static Set<String> run(Connections connections, @Nullable String token, long grace, Deadline limit)
+    static Set<String> run(
+            Connections connections, ClusterId cluster, @Nullable String token, long grace, Deadline limit)
             throws StoreFailure, InterruptedException {
         Map<Server, CompletableFuture<StatusResponse>> responses = new LinkedHashMap<>();
         for (Server server : connections.servers()) {
@@ -49,7 +50,10 @@ final class Probe {
                     && !(least.isOver() && responses.values().stream().anyMatch(Probe::isAnswered))) {
                 most.pause(TimeUnit.MILLISECONDS.toNanos(1));
             }
-            return versions(selectServer(connections, responses));
+            Map<Server, StatusResponse> statuses = selectServer(connections, responses);
+            // Without a status from the selected server, its first response decides the cluster.
+            boolean known = statuses.containsKey(connections.server(connections.position()));
+            return versions(statuses, known ? cluster : new ClusterId());
         } finally {
             responses.values().forEach(response -> response.cancel(false));
         }
@@ -97,13 +101,16 @@ final class Probe {
                     connections.shown() + ": not checked, because it cannot be reached: "
                             + unreached.stream().map(StoreFailure::getMessage).toList());
         }
-        connections.use(reached.get(0));
+        // A wiped member has lost its users, and so tells its status where the others refuse to.
+        connections.use(reached.stream()
+                .filter(server -> !statuses.containsKey(server))
+                .findFirst()
+                .orElse(reached.get(0)));
         return statuses;
     }
 
-    private static Set<String> versions(Map<Server, StatusResponse> statuses) throws StoreFailure {
+    private static Set<String> versions(Map<Server, StatusResponse> statuses, ClusterId cluster) throws StoreFailure {
         Set<String> versions = new HashSet<>();
-        Map<Long, String> clusters = new LinkedHashMap<>();
         for (Map.Entry<Server, StatusResponse> each : statuses.entrySet()) {
             String server = each.getKey().shown();
             String version = each.getValue().getVersion();
@@ -111,13 +118,8 @@ final class Probe {
                 throw new StoreFailure(
                         server + " has unsupported version " + version, "use etcd 3.4 or later", false, null);
             }
-            clusters.putIfAbsent(each.getValue().getHeader().getClusterId(), server);
-            if (clusters.size() > 1) {
-                throw new StoreFailure(
-                        String.join(" and ", clusters.values()) + " belong to two clusters",
-                        "list servers of one cluster only",
-                        false,
-                        null);
+            if (!cluster.accepts(each.getValue().getHeader().getClusterId())) {
+                throw ClusterId.twoClusters(statuses.keySet().iterator().next().shown() + " and " + server);
             }
             versions.add("etcd " + version);
         }

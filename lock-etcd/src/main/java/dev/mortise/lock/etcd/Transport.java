@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Sends single requests to etcd. A future fails with a {@link StoreFailure}, and may never complete; {@link Call} adds
- * the timeout and the retries. Thread-safe.
+ * the timeout and the retries. A response from another {@linkplain ClusterId cluster} is a failure. Thread-safe.
  */
 interface Transport extends AutoCloseable {
 
@@ -53,6 +53,9 @@ interface Transport extends AutoCloseable {
     CompletableFuture<Ttl> keepAlive(long lease);
 
     CompletableFuture<Ttl> timeToLive(long lease);
+
+    /** The keys that are attached to a lease; none if it was not found. */
+    CompletableFuture<List<String>> keysOf(long lease);
 
     /** Watches for the deletion of a key. */
     Watching watch(String key);

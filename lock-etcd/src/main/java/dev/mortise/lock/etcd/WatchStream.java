@@ -34,10 +34,12 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     private final AtomicBoolean over = new AtomicBoolean();
     private final ClientCall<WatchRequest, WatchResponse> call;
     private final int position;
+    private final ClusterId cluster;
 
-    WatchStream(ClientCall<WatchRequest, WatchResponse> call, int position) {
+    WatchStream(ClientCall<WatchRequest, WatchResponse> call, int position, ClusterId cluster) {
         this.call = call;
         this.position = position;
+        this.cluster = cluster;
     }
 
     private final class Subscription {
@@ -109,6 +111,10 @@ final class WatchStream implements StreamObserver<WatchResponse> {
 
     @Override
     public void onNext(WatchResponse response) {
+        if (!cluster.accepts(response.getHeader().getClusterId())) {
+            cancel();
+            return;
+        }
         Subscription subscription = subscriptionOf(response);
         if (subscription == null) {
             return;

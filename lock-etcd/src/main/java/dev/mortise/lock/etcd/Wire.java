@@ -45,6 +45,10 @@ record Wire(Transport transport, long resendAfter) {
         return new Call<>(transport, resendAfter, () -> transport.timeToLive(lease));
     }
 
+    Call<List<String>> keysOf(long lease) {
+        return new Call<>(transport, resendAfter, () -> transport.keysOf(lease));
+    }
+
     String shown() {
         return transport.shown();
     }
