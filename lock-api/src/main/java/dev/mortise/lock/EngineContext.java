@@ -227,6 +227,13 @@ final class EngineContext {
         return null;
     }
 
+    /** Adds the hold's limit, unless the claim may serve further holds in turn. */
+    Claim limited(Claim claim, long holdAtMost) {
+        return holdAtMost < Nanos.FOREVER && tokens.turns() == 1
+                ? claim.limitedTo(Duration.ofNanos(holdAtMost))
+                : claim;
+    }
+
     LockStoreException invalidResponse(String call, String name, String wrong) {
         return LockStoreException.permanentFailure(
                 store,

@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
 /** Adopts a ticket as a new lease. */
 final class Handover {
     private final Map<String, Heir> heirs = new HashMap<>();
+    private final Map<String, CompletableFuture<Optional<Lease>>> running = new HashMap<>();
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
@@ -28,46 +29,53 @@ final class Handover {
 
     Optional<Lease> adopt(Ticket ticket, String ticketText, Terms terms) {
         context.requireHandover();
-        Claim heldClaim = Claim.of(ticket.name(), ticket.owner(), ticket.lease());
         Workers.Here here = context.workers().here();
-        CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
-        Caller caller = Caller.of("adopt");
+        CompletableFuture<Optional<Lease>> done;
         context.lock();
         try {
             if (context.isClosed()) {
                 throw context.closedException();
             }
-            long now = context.now();
-            long rest = ticket.untilDeadline(context.time());
-            if (rest == 0) {
-                return Optional.empty();
-            }
-            Duration lease = heirLease(ticket, terms, rest);
-            String owner = heirs.computeIfAbsent(ticketText, text -> {
-                        long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(lease));
-                        return new Heir(context.newOwner(), context.alarms().at(now + keep, () -> heirs.remove(text)));
-                    })
-                    .owner();
-            Claim heir = Claim.of(ticket.name(), owner, lease);
-            Grant held = heldClaim.granted(ticket.lease(), ticket.token(), now);
-            context.gateway()
-                    .adopt(
-                            held,
-                            heir,
-                            here,
-                            (grant, error) -> { // No grant and no error: the ticket is used or expired.
-                                context.lock();
-                                try {
-                                    long limit = Math.min(terms.holdAtMost(), ticket.untilDeadline(context.time()));
-                                    adopted(ticketText, heir, limit, grant, error, caller, done);
-                                } finally {
-                                    context.unlock();
-                                }
-                            });
+            // A backend takes one call per owner at a time, so a second thread shares the first one's failure, or
+            // loses.
+            CompletableFuture<Optional<Lease>> first = running.get(ticketText);
+            done = first == null ? start(ticket, ticketText, terms, here) : first.thenApply(lease -> Optional.empty());
         } finally {
             context.unlock();
         }
         return EngineContext.resultUninterruptibly(here, done);
+    }
+
+    private CompletableFuture<Optional<Lease>> start(Ticket ticket, String ticketText, Terms terms, Workers.Here here) {
+        long now = context.now();
+        long rest = ticket.untilDeadline(context.time());
+        if (rest == 0) {
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+        Claim heldClaim = Claim.of(ticket.name(), ticket.owner(), ticket.lease());
+        Duration lease = heirLease(ticket, terms, rest);
+        String owner = heirs.computeIfAbsent(ticketText, text -> {
+                    long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(lease));
+                    return new Heir(context.newOwner(), context.alarms().at(now + keep, () -> heirs.remove(text)));
+                })
+                .owner();
+        Claim heir = context.limited(Claim.of(ticket.name(), owner, lease), Math.min(terms.holdAtMost(), rest));
+        Grant held = heldClaim.granted(ticket.lease(), ticket.token(), now);
+        Caller caller = Caller.of("adopt");
+        CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
+        running.put(ticketText, done);
+        // No grant and no error: the ticket is used or expired.
+        context.gateway().adopt(held, heir, here, (grant, error) -> {
+            context.lock();
+            try {
+                running.remove(ticketText);
+                long limit = Math.min(terms.holdAtMost(), ticket.untilDeadline(context.time()));
+                adopted(ticketText, heir, limit, grant, error, caller, done);
+            } finally {
+                context.unlock();
+            }
+        });
+        return done;
     }
 
     /** A hold with a deadline keeps the length of its lease, so that its next ticket is valid for as long. */
@@ -97,8 +105,8 @@ final class Handover {
             return;
         }
         Heir heir = heirs.remove(ticket);
-        if (heir == null || !heir.owner().equals(claim.owner())) {
-            done.complete(Optional.empty()); // Another thread adopted the same ticket first.
+        if (heir == null) {
+            done.complete(Optional.empty()); // The client has closed, or the call outlasted the heir's lease.
             return;
         }
         context.alarms().cancel(heir.forget());

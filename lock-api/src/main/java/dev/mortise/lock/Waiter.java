@@ -156,7 +156,7 @@ final class Waiter {
         call = null;
         asksItself = false;
         state = State.CALLING;
-        Claim next = Claim.of(name, context.newOwner(), terms.lease());
+        Claim next = context.limited(Claim.of(name, context.newOwner(), terms.lease()), terms.holdAtMost());
         claim = next;
         askedAt = context.now();
         this.lastInLine = lastInLine;

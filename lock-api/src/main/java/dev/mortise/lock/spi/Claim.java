@@ -5,6 +5,8 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One attempt to own a lock: a name, an owner, a lease. Equal when name and owner are. Immutable.
@@ -21,8 +23,10 @@ public final class Claim {
     private final String name;
     private final String owner;
     private final Duration lease;
+    private final @Nullable Duration limit;
 
-    private Claim(String name, String owner, Duration lease) {
+    private Claim(String name, String owner, Duration lease, @Nullable Duration limit) {
+        this.limit = limit;
         this.name = requireName(name);
         this.owner = requireOwner(owner);
         this.lease = Objects.requireNonNull(lease, "lease");
@@ -39,7 +43,15 @@ public final class Claim {
      * @param lease at least one millisecond
      */
     public static Claim of(String name, String owner, Duration lease) {
-        return new Claim(name, owner, lease);
+        return new Claim(name, owner, lease, null);
+    }
+
+    /** The same claim with a {@link #limit()}. */
+    public Claim limitedTo(Duration limit) {
+        if (limit.isNegative()) {
+            throw new IllegalArgumentException("limit must not be negative: " + limit);
+        }
+        return new Claim(name, owner, lease, limit);
     }
 
     /**
@@ -116,6 +128,15 @@ public final class Claim {
     /** The lease asked for; at least one millisecond. */
     public Duration lease() {
         return lease;
+    }
+
+    /**
+     * How long after the grant the holder stops, if it has a deadline. Only a backend that declares {@link
+     * Guarantees#claimPerLease()} is told. It may ignore the limit, or let the claim end then, without a {@linkplain
+     * Guarantees#quarantines() quarantine}. In that case no grant or renewal may last beyond the claim's end.
+     */
+    public Optional<Duration> limit() {
+        return Optional.ofNullable(limit);
     }
 
     /**

@@ -8,11 +8,23 @@ import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
 import java.time.Duration;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What this client knows about one position in a queue. An owner that rejoins the queue gets a new state. Thread-safe.
  */
 final class ClaimState {
+
+    /** Etcd leases that nobody renews, and that last until the hold's deadline. */
+    record Timer(long end, long length) {}
+
+    /** The deadline of a granted claim that has a limit. */
+    private long deadline;
+
+    /** Set before the keys are moved to it, because from then on they may end with it. */
+    private @Nullable Timer timer;
+
+    private boolean onTimer;
 
     /** The key's create revision; 0 if unknown. */
     private long token;
@@ -79,6 +91,15 @@ final class ClaimState {
                 .addSuccess(Ops.put(marker(), value, 0));
     }
 
+    /** A transaction that attaches the key and its marker to other leases, if the key still exists. */
+    TxnRequest.Builder move(long keyLease, long markerLease) {
+        String value = StoredLayout.value(lease.seconds());
+        return TxnRequest.newBuilder()
+                .addCompare(Ops.createdAt(key(), token()))
+                .addSuccess(Ops.put(key(), value, keyLease))
+                .addSuccess(Ops.put(marker(), value, markerLease));
+    }
+
     /** Writes the tombstone. It expires with the lease, and from then on a create fails for lack of that lease. */
     RequestOp cancelCreates() {
         return Ops.put(tombstone, "", lease.id());
@@ -117,24 +138,67 @@ final class ClaimState {
      * seen since then. A quarantine therefore always ends after the holder's deadline.
      */
     synchronized long since() {
-        return Nanos.earlier(lease.since(), seen);
+        return onTimer ? seen : Nanos.earlier(lease.since(), seen);
     }
 
-    synchronized Grant grant() throws StoreFailure {
+    synchronized Grant grant(long now) throws StoreFailure {
         requireNotOver();
-        long since = since();
+        deadline = now + untilDeadline(now);
         granted = true;
-        end = Nanos.later(end, since + lease.nanos());
-        return claim.granted(Duration.ofSeconds(lease.seconds()), token, since);
+        return extend(since());
     }
 
-    /** Returns false if the claim is already being removed. */
-    synchronized boolean renew(long since) {
-        if (over || revoked) {
+    /** Returns null if the claim is already being removed. */
+    synchronized @Nullable Grant renew(long since) {
+        return over || revoked ? null : extend(since);
+    }
+
+    /** One lease from {@code since}, but not beyond the timer. */
+    private Grant extend(long since) {
+        long length = lease.nanos();
+        long until = since + length;
+        if (timer != null) {
+            length = Math.min(length, timer.length());
+            until = Nanos.earlier(until, timer.end());
+        }
+        end = Nanos.later(end, until);
+        return claim.granted(Duration.ofNanos(length), token, until - length);
+    }
+
+    private long untilDeadline(long now) {
+        return claim.limit()
+                .map(limit -> granted ? deadline - now : Nanos.of(limit))
+                .orElse(Nanos.FOREVER);
+    }
+
+    /** Whether a crash and its quarantine could outlast the deadline, and no timer was tried yet. */
+    synchronized boolean needsTimer(long now) {
+        return timer == null && untilDeadline(now) <= 2 * lease.nanos();
+    }
+
+    /** A timer must also cover the lease that the holder already has. */
+    synchronized long timerLength(long now) {
+        return Math.max(untilDeadline(now), granted ? end - now : 0);
+    }
+
+    /** Returns false if the claim has ended, has a timer already, or was renewed beyond this one meanwhile. */
+    synchronized boolean beginTimer(Timer next) {
+        if (over || timer != null || (granted && !Nanos.reached(next.end(), end))) {
             return false;
         }
-        end = Nanos.later(end, since + lease.nanos());
+        timer = next;
         return true;
+    }
+
+    /** @param sent the send time of the request that moved the keys */
+    synchronized void movedToTimer(long sent) {
+        onTimer = true;
+        seen(token, sent);
+    }
+
+    /** Whether the keys are known to be on the timer, so that {@link #lease} no longer matters. */
+    synchronized boolean isOnTimer() {
+        return onTimer;
     }
 
     /** Starts a repeated acquire for the same owner. Returns false if the claim has ended. */
@@ -162,6 +226,10 @@ final class ClaimState {
      */
     synchronized boolean isUnconfirmedHeir() {
         return heir && token == 0;
+    }
+
+    synchronized boolean isHeld(long now) {
+        return granted && !acquiring && !revoked && !expireIfDue(now);
     }
 
     /** Returns whether the claim must be removed. */

@@ -1,16 +1,20 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +23,8 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 final class Claims {
+    private static final Logger LOG = System.getLogger(Claims.class.getName());
+
     private final Map<String, ClaimState> states = new ConcurrentHashMap<>();
     private final AtomicLong serials = new AtomicLong();
     private volatile boolean closed;
@@ -95,6 +101,35 @@ final class Claims {
     }
 
     /**
+     * Moves the keys of a holder whose deadline is near to leases that end then, so that its crash needs no quarantine.
+     * Even a paused leader does not revoke a lease early that was never renewed. The marker has a lease of its own, in
+     * case an operator revokes the key's. A failure only leaves the claim subject to the quarantine.
+     */
+    void startTimerIfDue(ClaimState state, Deadline limit) throws InterruptedException {
+        long since = settings.now();
+        if (!state.needsTimer(since) || limit.isOver()) {
+            return;
+        }
+        long seconds = Math.max(1, TimeUnit.NANOSECONDS.toSeconds(state.timerLength(since) + 999_999_999));
+        try {
+            Ttl forKey = wire.grant(seconds).await(limit);
+            Ttl forMarker = wire.grant(seconds).await(limit);
+            long length = TimeUnit.SECONDS.toNanos(Math.min(forKey.seconds(), forMarker.seconds()));
+            if (!state.beginTimer(new ClaimState.Timer(since + length, length))) {
+                return;
+            }
+            long sent = settings.now();
+            if (wire.txn(state.move(forKey.lease(), forMarker.lease()))
+                    .await(limit)
+                    .succeeded()) {
+                state.movedToTimer(sent);
+            }
+        } catch (StoreFailure e) {
+            LOG.log(Level.DEBUG, wire.shown() + ": a crash may block " + state.keys() + " beyond its deadline", e);
+        }
+    }
+
+    /**
      * Deletes the claim's keys. The delete is conditional, so that a delayed copy spares the keys of an owner that has
      * rejoined the queue.
      */
@@ -137,6 +172,41 @@ final class Claims {
             result = wire.txn(List.of(read)).await(limit);
         }
         state.boundBy(result.revision() + 1);
+    }
+
+    /**
+     * Deletes the claims on this client's shared leases that it does not know. A restore from a snapshot brings released
+     * keys back, and the renewals of other claims would keep them alive. Reads each lease once per its length.
+     */
+    void removeStrays() throws StoreFailure, InterruptedException {
+        for (SharedLease lease : pool.live()) {
+            if (!lease.beginInspection(settings.now())) {
+                continue;
+            }
+            for (String key : wire.keysOf(lease.id()).await(Deadline.after(settings.budget()))) {
+                if (key.startsWith(settings.firstKey()) && !contains(key)) {
+                    removeStray(key, lease, Deadline.after(settings.budget()));
+                }
+            }
+        }
+    }
+
+    private void removeStray(String key, SharedLease lease, Deadline limit) throws StoreFailure, InterruptedException {
+        StoredLayout keys =
+                StoredLayout.name(settings.prefix(), key).map(settings::keys).orElse(null);
+        if (keys == null) {
+            return; // A tombstone.
+        }
+        for (Entry entry : wire.read(Ops.key(key), limit)) {
+            // Since the lease was read, the owner may have rejoined the queue, or the key may have become a ticket.
+            if (entry.lease() == lease.id() && !contains(key)) {
+                wire.txn(TxnRequest.newBuilder()
+                                .addCompare(Ops.unchanged(entry))
+                                .addSuccess(Ops.delete(key))
+                                .addSuccess(Ops.delete(keys.marker(keys.owner(key)))))
+                        .await(limit);
+            }
+        }
     }
 
     static List<RequestOp> deletes(StoredLayout keys, Claim claim) {

@@ -61,13 +61,7 @@ final class Handover {
         // A delayed create could otherwise bring the key back on the shared lease, with nobody to remove it.
         claims.settle(state, limit);
         long lease = wire.grant(state.lease().seconds()).await(limit).lease();
-        String value = StoredLayout.value(state.lease().seconds());
-        Result result = wire.txn(TxnRequest.newBuilder()
-                        .addCompare(Ops.createdAt(state.key(), state.token()))
-                        .addSuccess(Ops.put(state.key(), value, lease))
-                        .addSuccess(Ops.put(state.marker(), value, lease)))
-                .await(limit);
-        if (!result.succeeded()) {
+        if (!wire.txn(state.move(lease, lease)).await(limit).succeeded()) {
             throw ended();
         }
     }
@@ -140,7 +134,8 @@ final class Handover {
         Result result = claims.create(heir, request, limit);
         if (!result.succeeded()) {
             List<Entry> key = result.reads().get(0);
-            if (key.isEmpty() || key.get(0).lease() != heir.lease().id()) {
+            if (!heir.isShownBy(key)
+                    && (key.isEmpty() || key.get(0).lease() != heir.lease().id())) {
                 // If an earlier request took over, its keys end by themselves.
                 if (heir.token() == 0) {
                     claims.forget(heir);

@@ -17,13 +17,16 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * The backend's background thread. It removes this client's ended claims, whose shared lease would keep them alive,
- * and looks for the markers of crashed clients.
+ * starts the timers of holds that near their deadlines, and looks for the markers of crashed clients.
  */
 final class Keeper {
     private static final Logger LOG = System.getLogger(Keeper.class.getName());
 
     private static final long TICK_MILLIS = 200;
     private static final long SWEEP_INTERVAL = TimeUnit.SECONDS.toNanos(30);
+
+    /** The most pages that one tick reads after a crash was found. */
+    private static final int ALERT_PAGES = 20;
 
     private final ScheduledExecutorService thread =
             Executors.newSingleThreadScheduledExecutor(Threads.factory("mortise-etcd-keeper"));
@@ -57,9 +60,21 @@ final class Keeper {
                     remove(state);
                 }
             }
-            if (Nanos.reached(settings.now(), nextSweep)) {
+            Deadline timers = Deadline.after(settings.budget());
+            for (ClaimState state : claims.all()) {
+                if (state.isHeld(settings.now())) {
+                    claims.startTimerIfDue(state, timers);
+                }
+            }
+            if (quarantine.isAlert()) {
+                int pages = 0;
+                do {
+                    sweep();
+                } while (++pages < ALERT_PAGES && !cursor.equals(settings.firstKey()));
+            } else if (Nanos.reached(settings.now(), nextSweep)) {
                 sweep();
             }
+            claims.removeStrays();
         } catch (StoreFailure | RuntimeException e) {
             LOG.log(
                     e instanceof StoreFailure ? Level.DEBUG : Level.WARNING,
@@ -83,7 +98,7 @@ final class Keeper {
         }
     }
 
-    /** Reads one page of keys per interval, or per tick while it finds orphans. */
+    /** Reads the next page of keys. Another one is due after the interval, or at once if this one has orphans. */
     private void sweep() throws StoreFailure, InterruptedException {
         nextSweep = settings.now() + SWEEP_INTERVAL;
         Deadline limit = Deadline.after(settings.budget());

@@ -94,6 +94,14 @@ final class LeasePool {
         return null;
     }
 
+    /** The pooled leases that this client has kept alive lately. */
+    synchronized List<SharedLease> live() {
+        return leases.values().stream()
+                .flatMap(List::stream)
+                .filter(lease -> !hasEnded(lease))
+                .toList();
+    }
+
     private boolean hasEnded(SharedLease lease) {
         return lease.isGone() || lease.age(ticker.getAsLong()) > lease.nanos();
     }

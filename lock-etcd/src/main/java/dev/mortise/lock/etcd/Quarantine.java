@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /**
@@ -17,6 +18,9 @@ import java.util.stream.Collectors;
  * Even a paused leader revokes it only after that time. Thread-safe.
  */
 final class Quarantine {
+    private static final long LONGEST_ALERT = TimeUnit.SECONDS.toNanos(30);
+
+    private volatile Deadline alert = Deadline.after(0);
     private final Wire wire;
     private final Claims claims;
 
@@ -46,6 +50,17 @@ final class Quarantine {
             }
         }
         expire(possibleHolders, limit);
+        if (!possibleHolders.isEmpty()) {
+            // A client renews each lease after a third of it, so its other keys vanish within that time.
+            long seconds = StoredLayout.seconds(possibleHolders.get(0).value());
+            alert = Deadline.after(
+                    Math.max(alert.left(), Math.min(LONGEST_ALERT, TimeUnit.SECONDS.toNanos(seconds / 3 + 2))));
+        }
+    }
+
+    /** Whether a caller has lately met a dead client's marker, so that its other locks are likely to have orphans too. */
+    boolean isAlert() {
+        return !alert.isOver();
     }
 
     /** Handles the orphans among keys of any names. Returns whether there were any. */

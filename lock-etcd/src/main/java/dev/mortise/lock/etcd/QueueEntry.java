@@ -128,6 +128,7 @@ final class QueueEntry {
     /** Call when the claim is first. Confirms the key and the lease if half of the lease has passed. */
     @Nullable
     Attempt grant(Deadline limit) throws StoreFailure, InterruptedException {
+        claims.startTimerIfDue(state, limit.part(limit.left() / 2));
         while (settings.now() - state.since() > state.lease().nanos() / 2) {
             if (limit.isOver()) {
                 throw Failures.late(wire.transport().server(), true, null);
@@ -136,13 +137,13 @@ final class QueueEntry {
                 return null;
             }
         }
-        return Attempt.granted(state.grant());
+        return Attempt.granted(state.grant(settings.now()));
     }
 
     /** Keeps the lease alive, and reads the own key and {@code also} through a quorum. */
     private @Nullable Result confirm(RangeRequest.Builder also, Deadline limit)
             throws StoreFailure, InterruptedException {
-        if (!pool.refresh(state.lease(), limit)) {
+        if (!state.isOnTimer() && !pool.refresh(state.lease(), limit)) {
             return null;
         }
         SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();

@@ -105,6 +105,7 @@ final class Release {
     private @Nullable ClaimState prepare(ClaimState state, Claim next, Deadline limit) throws InterruptedException {
         if (!wire.transport().supportsRanges()
                 || state.token() == 0
+                || next.limit().isPresent()
                 || next.lease().compareTo(Settings.LONGEST) > 0) {
             return null;
         }
@@ -144,7 +145,7 @@ final class Release {
             if (settings.now() - next.since() > next.lease().nanos() / 2) {
                 claims.remove(next, limit);
             } else {
-                passed.accept(Attempt.granted(next.grant()));
+                passed.accept(Attempt.granted(next.grant(settings.now())));
             }
             return true;
         } catch (StoreFailure e) {

@@ -7,7 +7,6 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -37,11 +36,13 @@ final class RenewalBatch {
     private final Settings settings;
     private final Wire wire;
     private final Claims claims;
+    private final long started;
 
     RenewalBatch(Settings settings, Wire wire, Claims claims) {
         this.settings = settings;
         this.wire = wire;
         this.claims = claims;
+        started = settings.now();
     }
 
     Renewal renew(Collection<Grant> grants) {
@@ -151,14 +152,23 @@ final class RenewalBatch {
         } else if (!state.isShownBy(key)) {
             state.markRevoked();
             ended.add(held.grant());
-        } else if (keepAlive == null || !state.lease().confirm(keepAlive, term)) {
-            return false;
-        } else if (state.renew(keepAlive.sent())) {
-            live.add(held.grant().renewed(Duration.ofSeconds(state.lease().seconds()), keepAlive.sent()));
+        } else if (state.isOnTimer()) {
+            extend(held, started);
+        } else if (keepAlive != null && state.lease().confirm(keepAlive, term)) {
+            extend(held, keepAlive.sent());
         } else {
-            expired.add(held);
+            return false;
         }
         return true;
+    }
+
+    private void extend(Held held, long since) {
+        Grant renewed = held.state().renew(since);
+        if (renewed == null) {
+            expired.add(held);
+        } else {
+            live.add(renewed);
+        }
     }
 
     private <T> @Nullable T await(Call<T> call, Deadline limit) throws InterruptedException {

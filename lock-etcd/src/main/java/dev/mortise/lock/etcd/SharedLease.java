@@ -23,6 +23,7 @@ final class SharedLease {
     private final long seconds;
     private long since;
     private @Nullable KeepAlive unconfirmed;
+    private long inspected;
     private int keys;
     private boolean gone;
 
@@ -30,6 +31,7 @@ final class SharedLease {
         id = granted.lease();
         seconds = granted.seconds();
         since = sent;
+        inspected = sent;
     }
 
     long id() {
@@ -84,6 +86,15 @@ final class SharedLease {
             unconfirmed = null;
         }
         return keepAlive.term() == term;
+    }
+
+    /** Returns true once per length of the lease. */
+    synchronized boolean beginInspection(long now) {
+        boolean due = now - inspected > nanos();
+        if (due) {
+            inspected = now;
+        }
+        return due;
     }
 
     synchronized boolean reserveKey() {

@@ -92,7 +92,8 @@ public final class EtcdServer implements AutoCloseable {
             metricsPort = Ports.free();
         }
         boolean alone = peers.isEmpty();
-        if (alone) {
+        // A new cluster's id follows from its peer addresses, so they stay the same across a loss of data.
+        if (alone && (peerPort == 0 || attempt > 6)) {
             peerPort = Ports.free();
         }
         String client = (secure ? "https" : "http") + "://127.0.0.1:" + port;
@@ -360,6 +361,15 @@ public final class EtcdServer implements AutoCloseable {
     /** While it does not run: all of its data is gone. */
     void loseData() {
         ServerProcess.delete(folder.resolve("data"));
+    }
+
+    /** Restarts this member without data, as a cluster of its own at the same address. */
+    void restartAsOwnCluster() {
+        kill();
+        loseData();
+        peers = "";
+        peerPort = 0;
+        start();
     }
 
     /** While it does not run: its data is what was in that snapshot, of this server or of another member. */

@@ -17,6 +17,7 @@ final class Intercepted {
     volatile Function<TxnRequest, CompletableFuture<Result>> onTxn;
     volatile UnaryOperator<Ttl> onKeepAlive = response -> response;
     volatile Runnable beforeClose = () -> {};
+    volatile boolean losesWatchEvents;
     final Transport real;
     final EtcdBackend backend;
 
@@ -31,6 +32,7 @@ final class Intercepted {
                 (self, method, arguments) -> switch (method.getName()) {
                     case "txn" -> onTxn.apply((TxnRequest) arguments[0]);
                     case "keepAlive" -> real.keepAlive((Long) arguments[0]).thenApply(onKeepAlive);
+                    case "watch" -> losesWatchEvents ? silentWatch(arguments) : method.invoke(real, arguments);
                     case "close" -> {
                         beforeClose.run();
                         yield method.invoke(real, arguments);
@@ -38,6 +40,16 @@ final class Intercepted {
                     default -> method.invoke(real, arguments);
                 });
         backend = new EtcdBackend((Transport) proxy, settings).opened();
+    }
+
+    /** A watch that is established and reports nothing. */
+    private static Watching silentWatch(Object[] arguments) {
+        if (arguments.length == 2) {
+            ((Watching.Departures) arguments[1]).begun(0);
+        }
+        Watching watching = new Watching(closed -> {});
+        watching.begin();
+        return watching;
     }
 
     /** Handles the next transaction that writes, and passes on all others. */

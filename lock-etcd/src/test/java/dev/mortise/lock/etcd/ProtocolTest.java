@@ -33,6 +33,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Delayed requests, former leaders and shared leases on a real server. The test moves the client's clock. */
 class ProtocolTest {
@@ -298,5 +299,85 @@ class ProtocolTest {
         Context.CancellableContext request = Context.current().withCancellation();
         request.cancel(null);
         assertThat(request.call(() -> backend.release(grant("a").claim()))).isTrue();
+    }
+
+    @Test
+    void waiterFindsAReleaseWhoseWatchEventWasLost() throws Exception {
+        client.losesWatchEvents = true;
+        Grant held = grant("a");
+        FutureTask<Attempt> first = startWaiter(backend, Holds.claim("a", LEASE));
+        FutureTask<Attempt> second = startWaiter(backend, Holds.claim("a", LEASE));
+        backend.release(held.claim());
+        backend.release(first.get(15, TimeUnit.SECONDS).grant().orElseThrow().claim());
+        assertThat(second.get(15, TimeUnit.SECONDS).grant()).isPresent();
+    }
+
+    private Grant grantLimitedTo(Duration limit) throws InterruptedException {
+        return backend.acquire(Holds.claim("a", LEASE).limitedTo(limit), Duration.ZERO)
+                .grant()
+                .orElseThrow();
+    }
+
+    /** The etcd lease of the only key with this prefix, as etcdctl takes it. */
+    private static String leaseOf(String prefix) {
+        return server.ctl("get", "--prefix", prefix, "-w", "fields")
+                .lines()
+                .filter(line -> line.startsWith("\"Lease\""))
+                .map(line -> Long.toHexString(Long.parseLong(line.replaceAll("\\D", ""))))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void renewalDoesNotReachBeyondTheTimer(boolean responseLost) throws Exception {
+        client.onTxn = request -> {
+            boolean moves =
+                    request.getCompareCount() == 1 && request.getSuccess(0).hasRequestPut();
+            return client.real
+                    .txn(request)
+                    .thenCompose(result -> moves && responseLost
+                            ? Intercepted.failure(Status.DATA_LOSS)
+                            : CompletableFuture.completedFuture(result));
+        };
+        Grant held = grantLimitedTo(Duration.ofSeconds(30));
+        assertThat(leaseOf("mortise//a0")).isNotEqualTo("0");
+
+        pass(15);
+        Grant renewed = backend.renew(List.of(held)).live().get(0);
+
+        assertThat(Duration.ofNanos(renewed.since()).plus(renewed.lease())).hasSeconds(30);
+    }
+
+    @Test
+    void timerCoversALeaseThatWasRenewedBeyondTheDeadline() throws Exception {
+        Claim claim = Holds.claim("a", LEASE).limitedTo(LEASE.multipliedBy(3));
+        ClaimState state =
+                new ClaimState(claim, StoredLayout.of("p", "a"), new SharedLease(new Ttl(1, 20, 1), 0), "t", false, 0);
+        state.seen(1, 0);
+        state.grant(0);
+        long late = TimeUnit.SECONDS.toNanos(55);
+        state.renew(late);
+
+        assertThat(state.beginTimer(new ClaimState.Timer(TimeUnit.SECONDS.toNanos(60), 1)))
+                .isFalse();
+        assertThat(state.timerLength(late)).isEqualTo(LEASE.toNanos());
+    }
+
+    @Test
+    void markerOfAHoldWithADeadlineOutlastsARevocationOfItsKey() throws Exception {
+        Grant held = grantLimitedTo(LEASE);
+        server.ctl("lease", "revoke", leaseOf("mortise//a/"));
+
+        assertThat(backend.renew(List.of(held)).ended()).hasSize(1);
+        assertThat(backend.release(held.claim())).isFalse();
+        assertThat(backend.acquire(Holds.claim("a", LEASE), Duration.ZERO).grant())
+                .isEmpty();
+    }
+
+    @Test
+    void distantDeadlineLeavesTheClaimOnItsSharedLease() throws Exception {
+        grantLimitedTo(LEASE.multipliedBy(3));
+        assertThat(leaseOf("mortise//a0")).isEqualTo("0");
     }
 }

@@ -1,0 +1,140 @@
+package dev.mortise.lock.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.Leases;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.tck.TcpProxy;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Holds end at their deadlines, and the locks of a dead client are free together. */
+class HoldDeadlineTest {
+    private static final Duration PATIENCE = Duration.ofSeconds(30);
+
+    private final EtcdServer server = new EtcdServer();
+    private final TcpProxy network = new TcpProxy(server.port());
+    private final Clients clients = new Clients();
+
+    HoldDeadlineTest() throws IOException {}
+
+    @AfterEach
+    void close() {
+        network.heal();
+        clients.close();
+        network.close();
+        server.close();
+    }
+
+    /** To the store, the clients behind the proxy have died. */
+    private void disconnect() {
+        network.refuse(true);
+        network.cut();
+    }
+
+    private static Duration since(long start) {
+        return Duration.ofNanos(System.nanoTime() - start);
+    }
+
+    @Test
+    void aHoldCountsFromItsAcquireAndNotFromTheSharedLease() throws Exception {
+        LockClient client = clients.client(Via.URI, 8, server.port());
+        Lease earlier = client.lock("earlier").acquire();
+        await().until(() -> earlier.remaining().toMillis() < 6_500);
+
+        long start = System.nanoTime();
+        Lease lease = client.lock("a").holdFor(Duration.ofSeconds(8)).acquire();
+
+        lease.lost().toCompletableFuture().get();
+        assertThat(since(start)).isGreaterThan(Duration.ofMillis(7_500));
+    }
+
+    /** A quarantine would start only with the first try, and refuse it. */
+    @ParameterizedTest
+    @EnumSource
+    void theLockOfADeadHolderIsFreeAtItsDeadline(Via via) throws Exception {
+        Duration total = Duration.ofSeconds(5);
+        LockClient dying = clients.client(via, 30, network.port());
+        LockClient other = clients.client(via, 30, server.port());
+        long start = System.nanoTime();
+        List<Lease> leases = List.of(
+                dying.lock("acquired").holdFor(total).acquire(),
+                dying.lock("capped").holdAtMost(total).acquire(),
+                dying.lock("adopted")
+                        .adopt(other.lock("adopted").holdFor(total).acquire().detach())
+                        .orElseThrow());
+        disconnect();
+
+        await().atMost(total.plusSeconds(4)).until(() -> server.count("mortise//") == 0);
+
+        assertThat(since(start)).isGreaterThan(total);
+        for (Lease lease : leases) {
+            assertThat(lease.isHeld()).isFalse();
+            assertThat(other.lock(lease.name()).tryAcquire()).isPresent();
+        }
+    }
+
+    @Test
+    void aRenewedHoldWhoseHolderDiesLateIsFreeAtItsDeadline() throws Exception {
+        LockClient dying = clients.client(Via.URI, 3, network.port());
+        long start = System.nanoTime();
+        Lease lease = dying.lock("a").holdAtMost(Duration.ofSeconds(7)).acquire();
+        await().until(() -> since(start).toSeconds() >= 5);
+        assertThat(lease.isHeld()).isTrue();
+        disconnect();
+
+        await().atMost(Duration.ofSeconds(6)).until(() -> server.count("mortise//") == 0);
+        assertThat(lease.isHeld()).isFalse();
+    }
+
+    @Test
+    void theQuarantinesOfADeadHoldersLocksRunTogether() throws Exception {
+        List<String> names = List.of("v", "w", "x", "y", "z");
+        LockClient other = clients.client(Via.URI, 60, server.port());
+        List<Lease> unrelated = Clients.hold(other, 120);
+        Leases dead = clients.client(Via.URI, 3, network.port()).all(names).acquire();
+        disconnect();
+
+        // Two leases are 6 s. One quarantine after another takes at least 18 s.
+        assertThat(other.all(names).tryAcquire(Duration.ofSeconds(11))).isPresent();
+
+        assertThat(dead.isHeld()).isFalse();
+        assertThat(unrelated).allMatch(Lease::isHeld);
+    }
+
+    @Test
+    void ofTwoThreadsThatAdoptOneTicketOneGetsNothing() throws Exception {
+        DistributedLock lock = clients.client(Via.URI, 30, server.port()).lock("a");
+        for (int round = 0; round < 20; round++) {
+            String ticket = lock.tryAcquire(PATIENCE).orElseThrow().detach();
+            CyclicBarrier together = new CyclicBarrier(2);
+            FutureTask<Optional<Lease>> rival = new FutureTask<>(() -> {
+                together.await();
+                return lock.adopt(ticket);
+            });
+            Thread unused = EtcdStore.inAThread(rival);
+            together.await();
+
+            List<Lease> adopted = Stream.of(lock.adopt(ticket), rival.get())
+                    .flatMap(Optional::stream)
+                    .toList();
+
+            assertThat(adopted).hasSize(1);
+            assertThat(lock.adopt(ticket)).isEmpty();
+            adopted.get(0).close();
+        }
+    }
+}
