@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLSocketFactory;
 import org.apache.commons.pool2.impl.GenericObjectPoolConfig;
@@ -24,19 +25,20 @@ final class ClientConfig implements JedisClientConfig {
     private static final ThreadLocal<Boolean> IDLE_ONLY = new ThreadLocal<>();
 
     private final @Nullable String user;
-    private final @Nullable String password;
+    private final Supplier<Optional<String>> password;
     private final int database;
     private final @Nullable TlsSockets tls;
     private final Duration timeout;
     private final String defaultHost;
 
     /**
+     * @param password read for each new connection
      * @param timeout the caller's limit; those of Jedis are shorter, so that the caller learns the cause
      * @param defaultHost replaces the empty host that the only node of a Cluster announces
      */
     ClientConfig(
             @Nullable String user,
-            @Nullable String password,
+            Supplier<Optional<String>> password,
             int database,
             @Nullable TlsSockets tls,
             Duration timeout,
@@ -137,7 +139,7 @@ final class ClientConfig implements JedisClientConfig {
 
     @Override
     public @Nullable String getPassword() {
-        return password;
+        return password.get().orElse(null);
     }
 
     @Override

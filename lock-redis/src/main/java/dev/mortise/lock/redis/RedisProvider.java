@@ -93,7 +93,7 @@ public final class RedisProvider implements BackendProvider {
         String host = hosts.get(0).getHost();
         ClientConfig config = new ClientConfig(
                 uri.user().orElse(null),
-                uri.password().orElse(null),
+                () -> uri.currentSecret("password"),
                 database(uri, sentinel, cluster),
                 sockets,
                 timeout,
@@ -102,7 +102,7 @@ public final class RedisProvider implements BackendProvider {
         if (sentinel) {
             ClientConfig sentinelConfig = new ClientConfig(
                     emptyToNull(uri.get(SENTINEL_USER)),
-                    emptyToNull(uri.get(SENTINEL_PASSWORD)),
+                    () -> uri.currentSecret(SENTINEL_PASSWORD.name()).map(RedisProvider::emptyToNull),
                     0,
                     sockets,
                     timeout,

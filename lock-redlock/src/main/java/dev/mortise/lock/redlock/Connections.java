@@ -10,6 +10,7 @@ import io.netty.util.HashedWheelTimer;
 import io.netty.util.Timer;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.redisson.client.RedisClientConfig;
 import org.redisson.misc.RedisURI;
@@ -51,7 +52,7 @@ final class Connections implements AutoCloseable {
             int port,
             @Nullable TlsOptions tls,
             @Nullable String user,
-            @Nullable String password,
+            @Nullable Supplier<String> password,
             int database,
             long timeoutNanos) {
         String shown = (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;
@@ -71,16 +72,13 @@ final class Connections implements AutoCloseable {
         if (user != null) {
             config.setUsername(user);
         }
-        if (password != null) {
-            config.setPassword(password);
-        }
         TlsFailures tlsFailures = null;
         if (tls != null) {
             tls.trust().ifPresent(config::setSslTrustManagerFactory);
             tls.identity().ifPresent(config::setSslKeyManagerFactory);
             tlsFailures = new TlsFailures(tls.identity().isPresent(), "redlock://");
         }
-        return new Link(shown, config, tlsFailures, timer, timeoutNanos);
+        return new Link(shown, config, password, tlsFailures, timer, timeoutNanos);
     }
 
     @Override

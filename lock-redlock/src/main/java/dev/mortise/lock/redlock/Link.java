@@ -15,6 +15,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.redisson.client.RedisClient;
@@ -52,6 +53,7 @@ final class Link implements Wire {
 
     private final String name;
     private final RedisClientConfig config;
+    private final @Nullable Supplier<String> password;
     private final @Nullable TlsFailures tls;
     private final Timer timer;
     private final long timeout;
@@ -72,11 +74,19 @@ final class Link implements Wire {
      * A way to one server; connects when it is used.
      *
      * @param config says where it is, and with which group, timer and executor
+     * @param password read for each new connection
      * @param timeout how long to wait for an answer, in nanoseconds
      */
-    Link(String name, RedisClientConfig config, @Nullable TlsFailures tls, Timer timer, long timeout) {
+    Link(
+            String name,
+            RedisClientConfig config,
+            @Nullable Supplier<String> password,
+            @Nullable TlsFailures tls,
+            Timer timer,
+            long timeout) {
         this.name = name;
         this.config = config;
+        this.password = password;
         this.tls = tls;
         this.timer = timer;
         this.timeout = timeout;
@@ -194,6 +204,9 @@ final class Link implements Wire {
         } catch (IllegalStateException e) {
             failed(CLOSED); // The timer has stopped.
             return;
+        }
+        if (password != null) {
+            config.setPassword(password.get());
         }
         if (tls != null) {
             String why = tls.clientRejected(name, null).describe();

@@ -112,7 +112,10 @@ final class Opening {
                                 host.port().orElse(PORT),
                                 tls,
                                 uri.user().orElse(null),
-                                uri.password().orElse(null),
+                                uri.password().isEmpty()
+                                        ? null
+                                        : () -> uri.currentSecret(PASSWORD.name())
+                                                .orElseThrow(),
                                 database,
                                 timeout));
                     }
