@@ -27,9 +27,6 @@ final class Administration {
     CompletableFuture<List<String>> initialise() {
         return quorum.survey()
                 .thenCompose(found -> bootstrap.withTerms(found, survey -> {
-                    if (survey.members() == 0) {
-                        return bootstrap.admit(survey, Admission.AT_ONCE, survey.lastMark());
-                    }
                     if (survey.isListed() || survey.lost() == 0) {
                         return membership
                                 .reconcile(survey)
@@ -37,8 +34,7 @@ final class Administration {
                     }
                     return membership
                             .beginGeneration(survey)
-                            .thenCompose(
-                                    x -> bootstrap.admit(survey, Admission.AT_ONCE, Membership.nextGeneration(survey)));
+                            .thenCompose(x -> bootstrap.admit(survey, Admission.AT_ONCE, survey.nextGeneration()));
                 }));
     }
 
@@ -56,7 +52,7 @@ final class Administration {
             recorded = membership.reconcile(survey);
         } else if (survey.members() < quorum.readers()) {
             return refuse(survey, "a majority of the new list must be members", "replace fewer servers at a time");
-        } else if (survey.members() + survey.lost() < quorum.size()) {
+        } else if (survey.strays() > 0) {
             return refuse(
                     survey,
                     "a new server has lock state from elsewhere",
@@ -73,7 +69,13 @@ final class Administration {
                         ? CompletableFuture.completedFuture(empty.stream()
                                 .map(node -> quorum.node(node).name())
                                 .toList())
-                        : refuse(after, "not all servers are members yet", "run the command again"));
+                        : refuse(
+                                after,
+                                "not all servers are members yet",
+                                after.strays() == 0
+                                        ? "run the command again"
+                                        : "run the command again; if that fails too, first run DEL " + StoredLayout.META
+                                                + " at the new server"));
     }
 
     private static CompletableFuture<List<String>> refuse(Survey survey, String what, String advice) {

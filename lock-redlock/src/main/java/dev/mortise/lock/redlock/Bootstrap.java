@@ -86,16 +86,14 @@ final class Bootstrap {
         if (isUsable(survey)) {
             return CompletableFuture.completedFuture(null);
         }
-        boolean complete = survey.members() + survey.lost() == quorum.size();
-        boolean ours = survey.members() == 0 || survey.isListed();
         if (retries == 0 || quorum.isClosed()) {
             return CompletableFuture.failedFuture(tooFew(survey));
         }
-        if (!complete || !ours) {
+        if (!survey.isRestorable()) {
             return quorum.later(quorum.nodeTimeout()).thenCompose(x -> start(retries - 1));
         }
         long longest = quorum.terms().longestMillis();
-        long age = survey.ageOfLosses(quorum.readers() - survey.members()) * 1000;
+        long age = survey.ageOfLastLoss() * 1000;
         long wait = Math.max(quorum.settling(), longest * MILLI + Quorum.margin(longest) - age);
         quorum.log(shortage(survey) + ", as in a new deployment or after restarts. Locks may still be held, so locking"
                 + " begins in " + wait / MILLI + " ms");
@@ -105,21 +103,27 @@ final class Bootstrap {
     /**
      * Gives the servers without state a floor from the clocks. Unchanged marks prove that every grant which no member
      * knows of is at least one longest lease old, so the clocks have passed its token.
+     *
+     * <p>They all record the generation before any of them joins. Otherwise clients with different lists could each
+     * take some of them, and complete two majorities.
      */
     private CompletableFuture<?> restore(Survey first, long due) {
         return quorum.later(Math.min(RECHECK, due - quorum.now())).thenCompose(x -> {
             boolean waited = quorum.now() - due >= 0;
             return read().thenCompose(survey -> {
                 boolean complete = survey.answers() == quorum.size();
-                boolean unchanged = survey.hasSameMarks(first) && survey.generation() == first.generation();
+                boolean unchanged = survey.hasSameMarks(first) && survey.isRestorable();
                 if (quorum.isClosed() || isUsable(survey) || (!unchanged && (complete || waited))) {
                     return CompletableFuture.completedFuture(false);
                 }
                 if (!waited) {
                     return restore(first, due).thenApply(done -> true);
                 }
-                long generation = survey.members() == 0 ? survey.lastMark() : survey.generation();
-                return admit(survey, survey.admission(), generation).thenApply(names -> true);
+                long generation = survey.isListed() ? survey.generation() : survey.nextGeneration();
+                return admit(survey, Admission.NOT_YET, generation)
+                        .thenCompose(recorded -> recorded.size() == survey.lost()
+                                ? admit(survey, survey.admission(), generation).thenApply(names -> true)
+                                : CompletableFuture.completedFuture(false));
             });
         });
     }
@@ -159,13 +163,13 @@ final class Bootstrap {
     }
 
     private StoreFailure tooFew(Survey survey) {
-        if (survey.members() + survey.lost() < survey.answers()) {
+        if (survey.strays() > 0) {
             return survey.failure(
                     StoreFailure.Kind.OTHER,
                     "the servers belong to different deployments",
-                    "list the servers of one deployment only");
+                    "list the servers of one deployment only; after a replacement, use the new list and run: mortise replace URI");
         }
-        if (survey.members() > 0 && !survey.isListed()) {
+        if (!survey.isListed() && (survey.members() > 0 || (survey.generation() > 0 && survey.isComplete()))) {
             return survey.failure(
                     StoreFailure.Kind.OTHER,
                     shortage(survey) + ", and these addresses are not the recorded members",

@@ -12,7 +12,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  *
  * <p>Members store a generation, and only responses of one generation form a majority. An empty server has no identity,
  * so members also store the address lists that are known to name exactly them. Only a client with such a list admits an
- * empty server.
+ * empty server. A restart with data keeps both.
  */
 final class Membership {
     private final AtomicBoolean warned = new AtomicBoolean();
@@ -46,10 +46,21 @@ final class Membership {
             }
             return CompletableFuture.completedFuture(false);
         }
-        // An earlier generation at a listed address is a member that missed the change.
-        List<Integer> behind = survey.nodes(memory -> Objects.equals(memory.terms(), survey.terms())
-                && (memory.generation() < generation || (memory.generation() == generation && !memory.listed())));
-        return enrol(behind, generation).thenApply(moved -> !moved.isEmpty());
+        // Release b0ef2bb readmits a member without a generation.
+        List<Integer> behind = survey.nodes(memory -> !memory.lost()
+                && Objects.equals(memory.terms(), survey.terms())
+                && (memory.generation() < generation
+                        ? memory.generation() == 0 || survey.isChangeUnfinished()
+                        : memory.generation() == generation && !memory.listed()));
+        if (behind.isEmpty() && survey.strays() > 0 && warned.compareAndSet(false, true)) {
+            quorum.log(survey.failure(
+                            StoreFailure.Kind.OTHER,
+                            "a server that is not a member gets no vote",
+                            "check the addresses; if no other deployment uses that server, run DEL " + StoredLayout.META
+                                    + " there")
+                    .describe());
+        }
+        return enrol(survey, behind, generation).thenApply(moved -> !moved.isEmpty());
     }
 
     /**
@@ -57,16 +68,14 @@ final class Membership {
      * can form, so a server that is missing from the list has no vote.
      */
     CompletableFuture<List<String>> beginGeneration(Survey survey) {
-        return enrol(survey.nodes(survey::isMember), nextGeneration(survey));
+        return enrol(survey, survey.nodes(survey::isMember), survey.nextGeneration());
     }
 
-    /** From the clock, so that different deployments have different ones. */
-    static long nextGeneration(Survey survey) {
-        return Math.max(survey.generation() + 1, survey.clock());
-    }
-
-    private CompletableFuture<List<String>> enrol(List<Integer> nodes, long generation) {
-        return quorum.agreeing(nodes, node -> quorum.node(node).enrol(roster(generation)));
+    private CompletableFuture<List<String>> enrol(Survey survey, List<Integer> nodes, long generation) {
+        return quorum.agreeing(
+                nodes,
+                node -> quorum.node(node)
+                        .enrol(Objects.requireNonNull(survey.memory(node)).readyAtMicros(), roster(generation)));
     }
 
     static StoreFailure notListed(Survey survey) {

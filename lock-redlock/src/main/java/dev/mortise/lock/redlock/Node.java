@@ -45,16 +45,20 @@ interface Node {
      * Gives a server without memory a new one, if the mark is still its mark: {@code join.lua}.
      *
      * @param floor every token from now on is larger
-     * @return whether the mark was still the same
+     * @return false if the mark has changed, or the server is of a later generation
      */
     CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster);
 
     /**
      * Moves a server with valid state to the roster's generation, and records its addresses: {@code enrol.lua}.
      *
-     * @return false if the server has lost its state or is of a later generation
+     * @param readyAtMicros from the {@link Memory} that the decision rests on
+     * @return false if the server has lost that state or is of a later generation
      */
-    CompletableFuture<Boolean> enrol(Roster roster);
+    CompletableFuture<Boolean> enrol(long readyAtMicros, Roster roster);
+
+    /** The address lists that the server has recorded, of any generation: {@code lists.lua}. */
+    CompletableFuture<List<Roster>> lists();
 
     /** Who holds the name at this server: {@code look.lua}. */
     CompletableFuture<Optional<Look>> look(String name);
@@ -71,7 +75,9 @@ interface Node {
         AFTER_LOSS,
         /** One longest lease from now, because leases may still stand on a server that it replaces. */
         AFTER_CHANGE,
-        AT_ONCE
+        AT_ONCE,
+        /** It only records the terms and the roster, and from then on refuses to join an earlier generation. */
+        NOT_YET
     }
 
     /**
@@ -175,9 +181,11 @@ interface Node {
      * @param nowMicros the server's clock
      * @param high the largest token that it knows; without memory, that of the data it restarted with, or 0
      * @param readyAtMicros from when on it votes, by the server's clock; 0 without memory
-     * @param terms its terms; null without memory, or if they cannot be read
+     * @param terms its terms, which survive a restart with data like the generation and the lists; null if there are
+     *     none, or they cannot be read
      * @param listed whether the client's address list is recorded for this generation
      * @param changed whether the generation changed within the longest lease
+     * @param moved whether it came to this generation from an earlier one, and has kept its state since
      */
     record Memory(
             @Nullable String mark,
@@ -188,7 +196,8 @@ interface Node {
             @Nullable Terms terms,
             long generation,
             boolean listed,
-            boolean changed) {
+            boolean changed,
+            boolean moved) {
         boolean lost() {
             return mark != null;
         }

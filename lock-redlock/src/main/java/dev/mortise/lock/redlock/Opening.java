@@ -12,13 +12,14 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
-import java.util.function.LongFunction;
 
 /** From a URI, or a user's own clients, to a backend: what is checked before, and how it is put together. */
 final class Opening {
@@ -49,10 +50,15 @@ final class Opening {
     private final Requirements requirements;
     private final Alarm alarm;
 
-    /** Makes the ways to the servers; the argument is the node timeout in nanoseconds. */
-    private final LongFunction<List<Wire>> wires;
-
+    private final List<StoreUri.Host> hosts;
+    private final Wires wires;
+    private final List<Wire> opened = new CopyOnWriteArrayList<>();
     private final Runnable onClose;
+
+    interface Wires {
+        /** A wire to each host, or the application's clients, which need no hosts. */
+        List<Wire> to(List<StoreUri.Host> hosts, long timeoutNanos);
+    }
 
     Opening(
             String store,
@@ -61,7 +67,8 @@ final class Opening {
             boolean acceptEviction,
             BackendContext context,
             Alarm alarm,
-            LongFunction<List<Wire>> wires,
+            List<StoreUri.Host> hosts,
+            Wires wires,
             Runnable onClose) {
         this.store = store;
         this.terms = terms;
@@ -69,6 +76,7 @@ final class Opening {
         this.context = context;
         this.requirements = new Requirements(acceptEviction, this::warn);
         this.alarm = alarm;
+        this.hosts = hosts;
         this.wires = wires;
         this.onClose = onClose;
     }
@@ -104,9 +112,10 @@ final class Opening {
                 acceptEviction,
                 context,
                 connector.alarm(),
-                timeout -> {
+                uri.hosts(),
+                (hosts, timeout) -> {
                     List<Wire> links = new ArrayList<>();
-                    for (StoreUri.Host host : uri.hosts()) {
+                    for (StoreUri.Host host : hosts) {
                         links.add(connector.link(
                                 host.name(),
                                 host.port().orElse(PORT),
@@ -172,29 +181,50 @@ final class Opening {
     List<String> initialise() {
         return administer(
                 "initialise",
-                Protocol::repair,
-                " was initialised, and votes from now on",
-                "nothing to do: every server that responds has valid lock state");
+                protocol -> protocol.repair()
+                        .thenApply(admitted -> lines(
+                                admitted,
+                                " was initialised, and votes from now on",
+                                "nothing to do: every server that responds has valid lock state")));
     }
 
-    /** Makes the listed servers the members. Returns what was done, a line each. */
+    /** Makes the listed servers the members, and retires the one that they replace. Returns what was done. */
     List<String> replace() {
         return administer(
                 "replace a server",
-                Protocol::replace,
-                " is a member, and votes after the longest lease",
-                "nothing to do: these servers are the members");
+                protocol -> protocol.replace()
+                        .thenCompose(admitted -> protocol.retire(this::formerMember)
+                                .thenApply(retired -> {
+                                    String also =
+                                            retired.isEmpty() ? "" : "; " + String.join(", ", retired) + " is retired";
+                                    return lines(
+                                            admitted,
+                                            " is a member, and votes after the longest lease" + also,
+                                            (retired.isEmpty() ? "nothing to do: " : "")
+                                                    + "these servers are the members" + also);
+                                })));
     }
 
-    private List<String> administer(
-            String tried, Function<Protocol, CompletableFuture<List<String>>> command, String done, String nothing) {
+    private Node formerMember(String address) {
+        Wire wire = wires.to(
+                        StoreUri.parse(PLAIN + "://" + address, Map.of()).hosts(),
+                        context.callTimeout().toNanos())
+                .get(0);
+        opened.add(wire);
+        return new RedisNode(wire, new RedisNode.Twins());
+    }
+
+    private static List<String> lines(List<String> admitted, String done, String nothing) {
+        return admitted.isEmpty()
+                ? List.of(nothing)
+                : admitted.stream().map(name -> name + done).toList();
+    }
+
+    private List<String> administer(String tried, Function<Protocol, CompletableFuture<List<String>>> command) {
         return opened(tried, true, (protocol, close) -> {
             try {
-                List<String> admitted = await(
+                return await(
                         tried, command.apply(protocol), Duration.ofMinutes(5).toMillis());
-                return admitted.isEmpty()
-                        ? List.of(nothing)
-                        : admitted.stream().map(name -> name + done).toList();
             } finally {
                 protocol.close();
                 close.run();
@@ -214,11 +244,12 @@ final class Opening {
         long timeout = RedlockBackend.nodeTimeout(context, terms.attemptMillis());
         RedisNode.Twins twins = new RedisNode.Twins();
         List<RedisNode> nodes = new ArrayList<>();
-        for (Wire wire : wires.apply(timeout)) {
+        for (Wire wire : wires.to(hosts, timeout)) {
+            opened.add(wire);
             nodes.add(new RedisNode(new CheckedWire(wire, requirements), twins));
         }
         Runnable close = () -> {
-            nodes.forEach(node -> node.wire().close());
+            opened.forEach(Wire::close);
             onClose.run();
         };
         boolean done = false;

@@ -11,6 +11,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -104,6 +105,11 @@ final class Protocol {
 
     CompletableFuture<List<String>> replace() {
         return administration.replace();
+    }
+
+    /** After {@link #replace} has succeeded; see {@link Retirement}. */
+    CompletableFuture<List<String>> retire(Function<String, Node> connect) {
+        return new Retirement(quorum, connect).run();
     }
 
     /** The deployment's terms after {@link #start} has completed; before that, the configured ones. */

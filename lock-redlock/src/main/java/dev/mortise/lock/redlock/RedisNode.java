@@ -53,10 +53,6 @@ final class RedisNode implements Node {
         }
     }
 
-    Wire wire() {
-        return wire;
-    }
-
     @Override
     public String name() {
         return wire.name();
@@ -173,7 +169,8 @@ final class RedisNode implements Node {
                     StoredLayout.terms(text(a, 7)),
                     number(a, 8),
                     number(a, 9) == 1,
-                    number(a, 10) == 1);
+                    number(a, 10) == 1,
+                    number(a, 11) == 1);
         });
     }
 
@@ -194,13 +191,24 @@ final class RedisNode implements Node {
     }
 
     @Override
-    public CompletableFuture<Boolean> enrol(Roster roster) {
+    public CompletableFuture<Boolean> enrol(long readyAtMicros, Roster roster) {
         return call(
                 Script.ENROL,
                 List.of(StoredLayout.META),
-                List.of(String.valueOf(roster.generation()), roster.addresses()),
+                List.of(String.valueOf(roster.generation()), roster.addresses(), String.valueOf(readyAtMicros)),
                 () -> true,
                 a -> number(a, 2) == 1);
+    }
+
+    @Override
+    public CompletableFuture<List<Roster>> lists() {
+        return call(Script.LISTS, List.of(StoredLayout.META), List.of(), () -> true, a -> {
+            List<Roster> lists = new ArrayList<>();
+            for (int at = 2; at < a.size(); at += 2) {
+                lists.add(new Roster(number(a, at), text(a, at + 1)));
+            }
+            return lists;
+        });
     }
 
     @Override

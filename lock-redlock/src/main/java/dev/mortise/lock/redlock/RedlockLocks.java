@@ -85,7 +85,8 @@ public final class RedlockLocks {
                         acceptEviction,
                         context,
                         timer.alarm(),
-                        timeout -> wires,
+                        List.of(),
+                        (hosts, timeout) -> wires,
                         timer::close)
                 .open();
     }
@@ -111,6 +112,8 @@ public final class RedlockLocks {
     /**
      * Replaces a server while locks are held. The servers that the URI names become the members, and any other loses its
      * vote at once. A new server votes one longest lease after this returns. The call may be repeated after a failure.
+     *
+     * <p>It also connects to the old server with the same login, and retires it. A failure of that step is a logged warning.
      *
      * @param uri the new list: as long as the old one, with a majority of the old members and otherwise empty servers
      * @param options more options of the URI, {@code user} and {@code password} among them

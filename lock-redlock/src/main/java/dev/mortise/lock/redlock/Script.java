@@ -17,6 +17,7 @@ enum Script {
     MEMORY,
     JOIN,
     ENROL,
+    LISTS,
     LOOK,
     ADVANCE,
     SCAN,

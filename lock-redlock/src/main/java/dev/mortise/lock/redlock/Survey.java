@@ -19,17 +19,22 @@ final class Survey {
 
     private final List<Reading> readings;
 
-    /** The servers with valid state of the current generation. */
+    /** The servers of the current generation, including those that restarted with their data. */
+    private final List<Memory> current;
+
+    /** Those of them with valid state. */
     private final List<Memory> members;
 
     Survey(List<Reading> readings) {
         this.readings = List.copyOf(readings);
-        members = valid().map(one ->
-                        valid().filter(other -> belongTogether(one, other)).toList())
+        current = recorded()
+                .map(one ->
+                        recorded().filter(other -> belongTogether(one, other)).toList())
                 .max(Comparator.<List<Memory>>comparingLong(
                                 group -> isEstablished(group) ? group.get(0).generation() : -1)
                         .thenComparing(List::size))
                 .orElse(List.of());
+        members = current.stream().filter(memory -> !memory.lost()).toList();
     }
 
     private static boolean belongTogether(Memory one, Memory other) {
@@ -45,8 +50,8 @@ final class Survey {
         return readings.stream().map(Reading::memory).filter(Objects::nonNull).map(Objects::requireNonNull);
     }
 
-    private Stream<Memory> valid() {
-        return answered().filter(memory -> !memory.lost());
+    private Stream<Memory> recorded() {
+        return answered().filter(memory -> !memory.lost() || memory.terms() != null);
     }
 
     @Nullable
@@ -71,7 +76,7 @@ final class Survey {
     }
 
     boolean isMember(Memory memory) {
-        return !memory.lost() && belongTogether(memory, members.get(0));
+        return !memory.lost() && belongTogether(memory, current.get(0));
     }
 
     int answers() {
@@ -86,20 +91,51 @@ final class Survey {
         return nodes(Memory::lost).size();
     }
 
-    /** Zero without members, and for a deployment that has no recorded membership yet. */
-    long generation() {
-        return members.isEmpty() ? 0 : members.get(0).generation();
+    /** The servers that are neither members nor can join: they have other valid state, or know a later generation. */
+    int strays() {
+        return nodes(memory -> memory.lost() ? memory.generation() > generation() : !isMember(memory))
+                .size();
     }
 
-    /** Null without members, or if their format is unknown. */
+    /** Whether all servers responded, and each is a member or can join. */
+    boolean isComplete() {
+        return answers() == readings.size() && strays() == 0;
+    }
+
+    /**
+     * Whether this client may give the servers without state a new one. A list that is not recorded may do so only if
+     * it leaves no recorded server out.
+     */
+    boolean isRestorable() {
+        return isComplete()
+                && (isListed() || (members.isEmpty() && (generation() == 0 || current.size() == readings.size())));
+    }
+
+    /** Zero for empty servers, and for a deployment that has no recorded membership yet. */
+    long generation() {
+        return current.isEmpty() ? 0 : current.get(0).generation();
+    }
+
+    /** Null for empty servers, or if their format is unknown. */
     @Nullable
     Terms terms() {
-        return members.isEmpty() ? null : members.get(0).terms();
+        return current.isEmpty() ? null : current.get(0).terms();
     }
 
     /** Whether this client's address list is recorded as that of the members. */
     boolean isListed() {
-        return members.stream().anyMatch(Memory::listed);
+        return current.stream().anyMatch(Memory::listed);
+    }
+
+    /**
+     * Whether a server with valid state of an earlier generation has only missed the change. Otherwise that generation
+     * may have been restored after a data loss and be granting locks, so that a server which left it would complete a
+     * second majority.
+     */
+    boolean isChangeUnfinished() {
+        return members.isEmpty()
+                ? answers() == readings.size()
+                : members.size() > readings.size() / 2 || members.stream().anyMatch(Memory::moved);
     }
 
     /** When a server that joins now may vote. */
@@ -113,7 +149,7 @@ final class Survey {
     }
 
     /** The clock that is furthest ahead, in microseconds. */
-    long clock() {
+    private long clock() {
         return answered().mapToLong(Memory::nowMicros).max().orElse(0);
     }
 
@@ -122,19 +158,27 @@ final class Survey {
         return Math.max(answered().mapToLong(Memory::high).max().orElse(0), clock() + TokenSource.AHEAD_MICROS);
     }
 
-    /** When the last loss was first seen. Clients that initialise a deployment at the same time agree on it. */
-    long lastMark() {
-        return answered().mapToLong(Memory::markAtMicros).max().orElse(0);
+    /**
+     * From the clock, so that different deployments have different ones. Without members it is from the marks, so that
+     * concurrent clients get the same one if they list the same servers, and only then.
+     */
+    long nextGeneration() {
+        if (!members.isEmpty()) {
+            return Math.max(generation() + 1, clock());
+        }
+        long lastMark = answered().mapToLong(Memory::markAtMicros).max().orElse(0);
+        long marks =
+                answered().mapToLong(memory -> Objects.hashCode(memory.mark())).sum();
+        return Math.max(generation() + 1, lastMark) + Math.floorMod(marks, 1_000_000);
     }
 
-    /** The age in microseconds that so many losses have reached. A clock that was set back gives zero. */
-    long ageOfLosses(int count) {
+    /** The age of the latest loss, in microseconds. A clock that was set back gives zero. */
+    long ageOfLastLoss() {
         return answered()
                 .filter(Memory::lost)
-                .map(memory -> Math.max(0, memory.nowMicros() - memory.markAtMicros()))
-                .sorted(Comparator.reverseOrder())
-                .toList()
-                .get(count - 1);
+                .mapToLong(memory -> Math.max(0, memory.nowMicros() - memory.markAtMicros()))
+                .min()
+                .orElse(0);
     }
 
     /** Whether the same servers are without state, by the same losses. */
@@ -156,7 +200,7 @@ final class Survey {
 
     private String describe(Memory memory) {
         if (memory.lost()) {
-            return "has no lock state";
+            return memory.generation() > generation() ? "not a member, restarted" : "has no lock state";
         }
         String terms = Objects.toString(memory.terms(), "an unknown format");
         return isMember(memory) ? terms : "not a member, " + terms;

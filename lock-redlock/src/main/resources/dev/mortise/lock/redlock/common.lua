@@ -1,7 +1,7 @@
--- Stands in front of every other script. The layout is 2; layout 1 lacks gen, genAt, list and was:
+-- Stands in front of every other script. The layout is 2; layout 1 lacks gen, genAt, moved, list and was:
 --
 --   mortise:redlock               hash: what this server remembers
---     run    the run id of the server process that the rest is of
+--     run    the run id of the server process for which the tokens and the keys are valid
 --     high   the largest token accepted for any name
 --     past   what high was at pastAt, half a day ago at most: stands in for fences that have expired
 --     pastAt in microseconds of its clock
@@ -10,8 +10,9 @@
 --     terms  "FORMAT ATTEMPT-MS LONGEST-LEASE-MS" of the deployment
 --     gen    the generation: only servers of the same one form a majority; absent means 0
 --     genAt  when gen last changed, in microseconds of its clock
+--     moved  1 if it came to gen from an earlier generation with its state; optional
 --     "list ADDRESSES"  the generation for which this address list is recorded
---   or, without memory:
+--   and without memory, when only terms, gen and the lists count:
 --     was    high from the data that the server restarted with
 --     mrun   the run id of the server process that made the mark
 --     mark   names this loss of memory
@@ -43,7 +44,6 @@ local function mark()
     return known[2]
   end
   local new = time[1] .. '.' .. time[2] .. '.' .. ARGV[1]
-  call('DEL', KEYS[1])
   call('HSET', KEYS[1], 'mrun', run, 'mark', new, 'markAt', text(now), 'was', known[3] or known[4] or '0')
   return new
 end

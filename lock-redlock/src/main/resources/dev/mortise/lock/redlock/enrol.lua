@@ -1,14 +1,15 @@
--- Moves a server with valid state to a later generation, and records an address list for that generation.
+-- Moves a server with valid state to a later generation, and records an address list for that generation. A server that
+-- has joined again since the client read it has another ready, and refuses.
 --
--- ARGV  2 generation, 3 address list
--- Returns  call, run, 1 if the server is now of that generation, else 0
-local m = call('HMGET', KEYS[1], 'run', 'gen')
+-- ARGV  2 generation, 3 address list, 4 ready as the client read it
+-- Returns  call, run, 1 if it accepted, else 0
+local m = call('HMGET', KEYS[1], 'run', 'gen', 'ready')
 local current = tonumber(m[2] or '0')
-if m[1] ~= run or tonumber(ARGV[2]) < current then
+if m[1] ~= run or m[3] ~= ARGV[4] or tonumber(ARGV[2]) < current then
   return {ARGV[1], run, 0}
 end
 if tonumber(ARGV[2]) > current then
-  call('HSET', KEYS[1], 'gen', ARGV[2], 'genAt', text(now))
+  call('HSET', KEYS[1], 'gen', ARGV[2], 'genAt', text(now), 'moved', '1')
 end
 call('HSET', KEYS[1], 'list ' .. ARGV[3], ARGV[2])
 return {ARGV[1], run, 1}

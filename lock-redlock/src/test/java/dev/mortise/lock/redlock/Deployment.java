@@ -13,6 +13,8 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /** Servers of a test's own, a proxy in front of each, and its clients. For any thread. */
 final class Deployment implements AutoCloseable {
@@ -90,6 +92,13 @@ final class Deployment implements AutoCloseable {
         StringBuilder uri = new StringBuilder("redlock://");
         proxies.forEach(p -> uri.append(uri.length() > 10 ? "," : "").append("127.0.0.1:" + p.port()));
         return uri.toString();
+    }
+
+    /** The URI of some of the servers. */
+    String text(int... indices) {
+        return IntStream.of(indices)
+                .mapToObj(i -> "127.0.0.1:" + proxies.get(i).port())
+                .collect(Collectors.joining(",", "redlock://", ""));
     }
 
     StoreUri uri() {

@@ -17,11 +17,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Only servers that were admitted on purpose vote. Servers 0 to 2 are the members, and server 3 is new. */
@@ -43,9 +43,7 @@ class MembershipTest {
     }
 
     private String uri(int... servers) {
-        return IntStream.of(servers)
-                .mapToObj(i -> "127.0.0.1:" + deployment.proxies.get(i).port())
-                .collect(Collectors.joining(",", "redlock://", ""));
+        return deployment.text(servers);
     }
 
     private LockBackend client(String uri) {
@@ -133,6 +131,82 @@ class MembershipTest {
         assertThatThrownBy(() -> RedlockLocks.replace(uri(0, 1, 2), Map.of())).hasMessageContaining("from elsewhere");
         server(0).kill();
         holds.sure(rival, "y", LEASE);
+    }
+
+    private void replaceServer2(boolean reachable) {
+        deployment.proxies.get(2).refuse(!reachable);
+        RedlockLocks.replace(uri(0, 1, 3), Map.of());
+        deployment.proxies.get(2).heal();
+    }
+
+    private void restart(boolean withData, int... servers) {
+        for (int index : servers) {
+            server(index).kill();
+            if (!withData) {
+                server(index).wipe();
+            }
+            server(index).start();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, true"})
+    void replacedServerDoesNotRestoreTheOldMembership(boolean reachable, boolean withData) throws Exception {
+        replaceServer2(reachable);
+        restart(withData, 0, 1);
+        if (reachable) {
+            restart(true, 2);
+        }
+        assertThatThrownBy(() -> client(uri(0, 1, 2)))
+                .hasMessageMatching(".*(different deployments|not the recorded members).*");
+        holds.sure(client(uri(0, 1, 3)), "x", LEASE);
+    }
+
+    /** No server of the old list knows of the replacement any more, so that list is the deployment again. */
+    @Test
+    void newServerTakesNoMemberFromARestoredOldMembership() throws Exception {
+        replaceServer2(false);
+        restart(false, 0, 1);
+        client(uri(0, 1, 2)).close();
+        LockBackend holder = holderWithoutServer1();
+        await().atMost(SOON).until(() -> Deployment.votes(server(0)) && Deployment.votes(server(1)));
+        Hold hold = holds.sure(holder, "x", LEASE);
+        deployment.proxies.get(0).refuse(true);
+        assertThatThrownBy(() -> client(uri(0, 1, 3))).hasMessageContaining("different deployments");
+        deployment.proxies.get(0).heal();
+        assertThatThrownBy(() -> RedlockLocks.replace(uri(0, 1, 3), Map.of())).hasMessageContaining("DEL");
+        server(3).ask("DEL", StoredLayout.META);
+        RedlockLocks.replace(uri(0, 1, 3), Map.of());
+        compete(holder, hold, client(uri(0, 1, 3)), LEASE);
+    }
+
+    @Test
+    void repeatedReplacementRetiresAServerThatWasDown() {
+        replaceServer2(false);
+        restart(true, 2);
+        assertThat(RedlockLocks.replace(uri(0, 1, 3), Map.of()))
+                .singleElement()
+                .asString()
+                .endsWith(deployment.proxies.get(2).port() + " is retired");
+    }
+
+    @Test
+    void replacementLeavesAnotherDeploymentAtTheOldAddressAlone() {
+        restart(false, 2);
+        try (Deployment other = new Deployment(2)) {
+            RedlockLocks.initialise(other.direct() + ",127.0.0.1:" + server(2).port(), deployment.options());
+        }
+        Object before = server(2).ask("HGETALL", StoredLayout.META);
+        replaceServer2(true);
+        assertThat(server(2).ask("HGETALL", StoredLayout.META)).isEqualTo(before);
+    }
+
+    @Test
+    void restartOfAllServersKeepsTheTermsAndTheMembership() {
+        restart(true, 0, 1, 2);
+        assertThatThrownBy(() -> client(uri(0, 1, 3))).hasMessageContaining("not the recorded members");
+        client(uri(0, 1, 2));
+        assertThat(server(0).ask("HGET", StoredLayout.META, "terms")).isEqualTo("1 1000 3000");
     }
 
     @Test

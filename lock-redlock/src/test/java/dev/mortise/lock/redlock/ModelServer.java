@@ -45,9 +45,10 @@ final class ModelServer {
         private long pastAt = -1;
         private long floor;
         private long ready;
-        private Terms terms = new Terms(0, 0);
+        private Terms terms;
         private long generation;
         private long generationAt = -1;
+        private boolean moved;
         private long was;
         private final Map<String, Long> lists = new HashMap<>(4);
         private String markRun = "";
@@ -67,6 +68,7 @@ final class ModelServer {
             copy.terms = terms;
             copy.generation = generation;
             copy.generationAt = generationAt;
+            copy.moved = moved;
             copy.was = was;
             copy.lists.putAll(lists);
             copy.markRun = markRun;
@@ -84,6 +86,13 @@ final class ModelServer {
         this.clockMicros = clockMicros;
         this.fenceMillis = fenceMillis;
         this.mutant = mutant;
+    }
+
+    /** The same process with the same data, under another clock. */
+    ModelServer copy(LongSupplier clock) {
+        ModelServer copy = new ModelServer(processRun, clock, fenceMillis, mutant);
+        copy.data = data.copy();
+        return copy;
     }
 
     // What happens to a server.
@@ -155,10 +164,6 @@ final class ModelServer {
         if (!data.markRun.equals(processRun)) {
             long now = clockMicros.getAsLong();
             data.was = data.run.isEmpty() ? data.was : data.high;
-            data.run = "";
-            data.generation = 0;
-            data.generationAt = -1;
-            data.lists.clear();
             data.markRun = processRun;
             data.mark = mutant == Mutant.M26_MARK_FROM_MESSAGE
                     ? call
@@ -191,7 +196,7 @@ final class ModelServer {
     Vote propose(String call, Proposal p) {
         long now = clockMicros.getAsLong();
         if (!remembers()) {
-            return vote(Answer.NO_MEMORY, 0, 0, mark(call));
+            return new Vote(Answer.NO_MEMORY, 0, 0, mark(call), 0);
         }
         long longest = data.terms.longestMillis();
         if (mutant != Mutant.M32_TERMS_NOT_CHECKED && (!data.terms.equals(p.terms()) || p.leaseMillis() > longest)) {
@@ -287,7 +292,7 @@ final class ModelServer {
         for (Kept each : kept) {
             Key key = live(each.name());
             Fence stored = liveFence(each.name());
-            long fence = Math.max(stored != null ? stored.token : data.pastAt < 0 ? data.high : data.past, data.floor);
+            long fence = Math.max(stored != null ? stored.token : data.past, data.floor);
             boolean own = key != null && key.owner.equals(each.owner());
             boolean has = near && own && key.token == each.token() && counts(each.name(), key);
             boolean above = ballot > fence || mutant == Mutant.M47_REGAIN_IGNORES_THE_FENCE;
@@ -323,25 +328,33 @@ final class ModelServer {
 
     Memory memory(String call, String addresses) {
         long now = clockMicros.getAsLong();
+        boolean listed =
+                Long.valueOf(data.generation).equals(data.lists.get(addresses)) || mutant == Mutant.M52_ANY_LIST_ADMITS;
         if (remembers()) {
-            boolean listed = Long.valueOf(data.generation).equals(data.lists.get(addresses))
-                    || mutant == Mutant.M52_ANY_LIST_ADMITS;
             boolean changed = data.generationAt >= 0
                     && now - data.generationAt < data.terms.longestMillis() * 1000
                     && mutant != Mutant.M53_NEW_MEMBER_WAITS_FROM_ITS_MARK;
-            return new Memory(null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed);
+            return new Memory(
+                    null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed, data.moved);
         }
         String mark = mark(call);
-        return new Memory(mark, data.markAt, now, data.was, 0, null, 0, false, false);
+        return new Memory(mark, data.markAt, now, data.was, 0, data.terms, data.generation, listed, false, false);
     }
 
-    boolean enrol(Roster roster) {
-        if (!remembers() || roster.generation() < data.generation) {
+    List<Roster> lists() {
+        return data.lists.entrySet().stream()
+                .map(list -> new Roster(list.getValue(), list.getKey()))
+                .toList();
+    }
+
+    boolean enrol(long readyAtMicros, Roster roster) {
+        if (!remembers() || readyAtMicros != data.ready || roster.generation() < data.generation) {
             return false;
         }
         if (roster.generation() > data.generation) {
             data.generation = roster.generation();
             data.generationAt = clockMicros.getAsLong();
+            data.moved = true;
         }
         data.lists.put(roster.addresses(), roster.generation());
         return true;
@@ -352,20 +365,28 @@ final class ModelServer {
         if (!unmarked && (!data.markRun.equals(processRun) || !data.mark.equals(mark))) {
             return false;
         }
+        if (roster.generation() < data.generation && admission != Admission.AT_ONCE) {
+            return false;
+        }
+        data.terms = terms;
+        data.generation = roster.generation();
+        data.lists.put(roster.addresses(), roster.generation());
+        if (admission == Admission.NOT_YET) {
+            return true;
+        }
         long now = clockMicros.getAsLong();
         data.ready = switch (admission) {
-            case AT_ONCE -> now;
+            case AT_ONCE, NOT_YET -> now;
             case AFTER_LOSS -> Math.min(data.markAt, now) + terms.longestMillis() * 1000;
             case AFTER_CHANGE -> now + terms.longestMillis() * 1000;
         };
-        data.generation = roster.generation();
         data.generationAt = admission == Admission.AFTER_CHANGE ? now : -1;
-        data.lists.put(roster.addresses(), roster.generation());
+        data.moved = false;
         data.run = processRun;
         data.high = mutant == Mutant.M04_JOIN_WITHOUT_FLOOR ? 0 : floor;
         data.floor = data.high;
+        data.past = data.high;
         data.pastAt = -1;
-        data.terms = terms;
         data.markRun = "";
         data.mark = "";
         return true;

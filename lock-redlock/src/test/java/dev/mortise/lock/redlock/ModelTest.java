@@ -168,8 +168,9 @@ class ModelTest {
                     assertThat(ours.high()).as(said).isEqualTo(its.high());
                     assertThat(ours)
                             .as(said)
-                            .extracting(Memory::generation, Memory::listed, Memory::changed)
-                            .containsExactly(its.generation(), its.listed(), its.changed());
+                            .extracting(Memory::generation, Memory::listed, Memory::changed, Memory::moved)
+                            .containsExactly(its.generation(), its.listed(), its.changed(), its.moved());
+                    assertThat(model.lists()).as(said).containsExactlyInAnyOrderElementsOf(get(real.lists()));
                     assertThat(ours.terms()).as(said).isEqualTo(its.terms());
                     near(ours.nowMicros() / 1000, its.nowMicros() / 1000, said);
                     near(ours.markAtMicros() / 1000, its.markAtMicros() / 1000, said);
@@ -181,7 +182,7 @@ class ModelTest {
                 case 11, 12 -> {
                     String mark = random.nextInt(5) == 0 ? "1.2.another" : lastReal;
                     long floor = base - 1000 + random.nextInt(2000);
-                    Admission admission = Admission.values()[Math.min(2, random.nextInt(10))];
+                    Admission admission = Admission.values()[random.nextInt(10) < 5 ? random.nextInt(4) : 2];
                     Roster roster = new Roster(generation, addresses);
                     boolean its = get(real.join(mark, TERMS, floor, admission, roster));
                     said = "join " + mark;
@@ -200,8 +201,13 @@ class ModelTest {
                 }
                 case 15 -> {
                     Roster roster = new Roster(generation, addresses);
-                    boolean its = get(real.enrol(roster));
-                    assertThat(model.enrol(roster)).as("enrol " + roster).isEqualTo(its);
+                    Memory read = get(real.memory(addresses));
+                    Memory ours = model.memory(call, addresses);
+                    long stale = random.nextInt(4) == 0 ? 1 : 0;
+                    boolean its = get(real.enrol(read.readyAtMicros() - stale, roster));
+                    assertThat(model.enrol(ours.readyAtMicros() - stale, roster))
+                            .as("enrol " + roster)
+                            .isEqualTo(its);
                     answers.merge("enrolled " + its, 1, Integer::sum);
                 }
                 case 14 -> {

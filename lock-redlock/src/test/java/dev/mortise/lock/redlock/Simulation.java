@@ -468,7 +468,7 @@ final class Simulation {
         }
 
         private Memory invented() {
-            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false);
+            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, false);
         }
 
         @Override
@@ -617,7 +617,8 @@ final class Simulation {
                         m.lost() ? null : configured(c),
                         m.generation(),
                         m.listed(),
-                        m.changed()));
+                        m.changed(),
+                        m.moved()));
             }
             if (mutant == Mutant.M06_JOIN_READS_TOO_FEW) {
                 CompletableFuture<Memory> few = memory.handle((m, failure) -> m == null || m.lost() ? invented() : m);
@@ -633,7 +634,9 @@ final class Simulation {
                 String mark, Terms terms, long floor, Admission admission, Roster roster) {
             boolean begins = floor > BEGIN + TokenSource.AHEAD_MICROS / 2;
             long its = mutant == Mutant.M24_INIT_WITHOUT_FLOOR && begins ? 1 : floor;
-            Admission when = mutant == Mutant.M25_JOIN_VOTES_AT_ONCE ? Admission.AT_ONCE : admission;
+            Admission when = mutant == Mutant.M25_JOIN_VOTES_AT_ONCE && admission != Admission.NOT_YET
+                    ? Admission.AT_ONCE
+                    : admission;
             return send(
                     c,
                     node,
@@ -643,8 +646,13 @@ final class Simulation {
         }
 
         @Override
-        public CompletableFuture<Boolean> enrol(Roster roster) {
-            return send(c, node, List.of(), () -> "enrol " + roster, server -> server.enrol(roster));
+        public CompletableFuture<Boolean> enrol(long readyAtMicros, Roster roster) {
+            return send(c, node, List.of(), () -> "enrol " + roster, server -> server.enrol(readyAtMicros, roster));
+        }
+
+        @Override
+        public CompletableFuture<List<Roster>> lists() {
+            throw new UnsupportedOperationException("MembershipSearchTest covers retirement");
         }
 
         @Override
