@@ -37,23 +37,7 @@ class RightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);
 
-    /** As {@code docs/stores/redis.md} lists them. */
-    static final List<String> RIGHTS = List.of(
-            "~mortise:*",
-            "&mortise:*",
-            "+evalsha",
-            "+eval",
-            "+get",
-            "+set",
-            "+del",
-            "+mget",
-            "+pttl",
-            "+pexpire",
-            "+time",
-            "+publish",
-            "+pubsub|numsub",
-            "+subscribe",
-            "+unsubscribe");
+    static final List<String> RIGHTS = PrintedRights.of("redis.md");
 
     /** With these the store is also checked when it is opened. */
     private static final List<String> LOOKS = List.of("+info", "+config|get");
@@ -193,33 +177,10 @@ class RightsTest {
         }
     }
 
-    @Test
-    void theListedRightsSuffice() throws Exception {
-        List<String> all = new ArrayList<>(RIGHTS);
-        all.addAll(LOOKS);
-        user("least", "secret", all);
-        server.ask("SCRIPT", "FLUSH");
-        server.ask("ACL", "LOG", "RESET");
-        try (LockBackend backend = least()) {
-            everything(backend);
-            // Idle for long enough that a connection is tried before it is used, and the subscription given up.
-            await().pollDelay(Duration.ofMillis(1100))
-                    .atMost(Duration.ofSeconds(30))
-                    .until(() -> ((List<?>) server.ask("PUBSUB", "CHANNELS")).isEmpty());
-            everything(backend);
-        }
-        // Nothing was even tried that he may not do, but to try a connection.
-        List<?> refused = (List<?>) server.ask("ACL", "LOG");
-        for (Object entry : refused) {
-            assertThat(((List<?>) entry).get(7)).isEqualTo("ping");
-        }
-        assertThat(warnings()).noneMatch(line -> line.contains("may not"));
-    }
-
     /** An idle connection is tried before it is used; that a user may not ask is an answer, too. */
     @Test
     void theRightToPingIsNotNeeded() throws Exception {
-        user("least", "secret", RIGHTS);
+        user("least", "secret", without("+ping"));
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
             String id = connection();

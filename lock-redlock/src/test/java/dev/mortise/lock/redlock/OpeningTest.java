@@ -12,6 +12,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.redis.PrintedRights;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Providers;
@@ -197,8 +198,7 @@ class OpeningTest {
     void leastRights() throws InterruptedException {
         try (Deployment three = new Deployment(3)) {
             for (RedisServer server : three.servers) {
-                server.ask(("ACL SETUSER app on >s3cr:et resetkeys ~mortise:redlock* resetchannels -@all +ping +select"
-                                + " +evalsha +eval +info +time +get +set +del +pttl +pexpire +hget +hmget +hset")
+                server.ask(("ACL SETUSER app on >s3cr:et " + String.join(" ", PrintedRights.of("redlock.md")))
                         .split(" ", -1));
             }
             three.option("user", "app").option("password", "s3cr:et");
@@ -210,6 +210,8 @@ class OpeningTest {
             assertThat(holds.renew(a, hold)).isTrue();
             assertThat(a.holder("x y %")).isPresent();
             assertThat(a.advance(Holds.claim("job", LEASE), 0, 5)).isEmpty();
+            three.servers.forEach(
+                    server -> assertThat((List<?>) server.ask("ACL", "LOG")).isEmpty());
             assertThatThrownBy(() -> a.holders("", 10)).hasMessageContaining("+scan");
             three.servers.forEach(server -> server.ask("ACL", "SETUSER", "app", "+scan"));
             assertThat(a.holders("", 10)).containsOnlyKeys("x y %");
