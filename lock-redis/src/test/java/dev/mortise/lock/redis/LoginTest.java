@@ -98,7 +98,8 @@ class LoginTest {
                     .until(() -> backend.renew(List.of(held)).live().size() == 1);
             for (RedisServer sentinel : topology.sentinels()) {
                 await().atMost(SOON)
-                        .until(() -> ((String) sentinel.ask("CLIENT", "LIST", "TYPE", "pubsub")).contains(" user=app "));
+                        .until(() ->
+                                ((String) sentinel.ask("CLIENT", "LIST", "TYPE", "pubsub")).contains(" user=app "));
             }
         }
     }

@@ -50,7 +50,7 @@ final class Membership {
         List<Integer> behind = survey.nodes(memory -> !memory.lost()
                 && Objects.equals(memory.terms(), survey.terms())
                 && (memory.generation() < generation
-                        ? memory.generation() == 0 || survey.isChangeUnfinished()
+                        ? memory.generation() == 0 || survey.missedChange(memory)
                         : memory.generation() == generation && !memory.listed()));
         if (behind.isEmpty() && survey.strays() > 0 && warned.compareAndSet(false, true)) {
             quorum.log(survey.failure(

@@ -185,7 +185,8 @@ interface Node {
      *     none, or they cannot be read
      * @param listed whether the client's address list is recorded for this generation
      * @param changed whether the generation changed within the longest lease
-     * @param moved whether it came to this generation from an earlier one, and has kept its state since
+     * @param movedFrom the generation from which it moved to this one with its state; this generation if an
+     *     operator initialised it; else -1
      */
     record Memory(
             @Nullable String mark,
@@ -197,7 +198,7 @@ interface Node {
             long generation,
             boolean listed,
             boolean changed,
-            boolean moved) {
+            long movedFrom) {
         boolean lost() {
             return mark != null;
         }

@@ -128,14 +128,16 @@ final class Survey {
     }
 
     /**
-     * Whether a server with valid state of an earlier generation has only missed the change. Otherwise that generation
-     * may have been restored after a data loss and be granting locks, so that a server which left it would complete a
-     * second majority.
+     * Whether a server of an earlier generation has only missed the change: a server of the current one comes from the
+     * same generation, or an operator has initialised it. Any other may have been restored after a data loss, or have
+     * missed grants, and must not move.
      */
-    boolean isChangeUnfinished() {
-        return members.isEmpty()
-                ? answers() == readings.size()
-                : members.size() > readings.size() / 2 || members.stream().anyMatch(Memory::moved);
+    boolean missedChange(Memory behind) {
+        List<Memory> witnesses = members.isEmpty() && answers() == readings.size() ? current : members;
+        return witnesses.stream()
+                .mapToLong(Memory::movedFrom)
+                .anyMatch(from -> from >= 0
+                        && (from == generation() || from == behind.generation() || from == behind.movedFrom()));
     }
 
     /** When a server that joins now may vote. */

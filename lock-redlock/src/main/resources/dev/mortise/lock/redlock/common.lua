@@ -1,4 +1,4 @@
--- Stands in front of every other script. The layout is 2; layout 1 lacks gen, genAt, moved, list and was:
+-- Stands in front of every other script. The layout is 2; layout 1 lacks gen, genAt, from, list and was:
 --
 --   mortise:redlock               hash: what this server remembers
 --     run    the run id of the server process for which the tokens and the keys are valid
@@ -10,9 +10,9 @@
 --     terms  "FORMAT ATTEMPT-MS LONGEST-LEASE-MS" of the deployment
 --     gen    the generation: only servers of the same one form a majority; absent means 0
 --     genAt  when gen last changed, in microseconds of its clock
---     moved  1 if it came to gen from an earlier generation with its state; optional
+--     from   the generation from which it moved to gen with its state; gen if an operator initialised it; else -1 or absent
 --     "list ADDRESSES"  the generation for which this address list is recorded
---   and without memory, when only terms, gen and the lists count:
+--   and without memory, when only terms, gen, from and the lists count:
 --     was    high from the data that the server restarted with
 --     mrun   the run id of the server process that made the mark
 --     mark   names this loss of memory

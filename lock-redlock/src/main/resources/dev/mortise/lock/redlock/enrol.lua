@@ -9,7 +9,7 @@ if m[1] ~= run or m[3] ~= ARGV[4] or tonumber(ARGV[2]) < current then
   return {ARGV[1], run, 0}
 end
 if tonumber(ARGV[2]) > current then
-  call('HSET', KEYS[1], 'gen', ARGV[2], 'genAt', text(now), 'moved', '1')
+  call('HSET', KEYS[1], 'gen', ARGV[2], 'genAt', text(now), 'from', text(current))
 end
 call('HSET', KEYS[1], 'list ' .. ARGV[3], ARGV[2])
 return {ARGV[1], run, 1}

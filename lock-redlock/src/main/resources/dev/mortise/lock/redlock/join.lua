@@ -7,7 +7,7 @@ local m = call('HMGET', KEYS[1], 'mrun', 'mark', 'markAt', 'gen')
 if m[1] ~= run or m[2] ~= ARGV[2] or (tonumber(ARGV[6]) < tonumber(m[4] or '0') and ARGV[5] ~= 'AT_ONCE') then
   return {ARGV[1], run, 0}
 end
-call('HSET', KEYS[1], 'terms', ARGV[4], 'gen', ARGV[6], 'list ' .. ARGV[7], ARGV[6])
+call('HSET', KEYS[1], 'terms', ARGV[4], 'gen', ARGV[6], 'list ' .. ARGV[7], ARGV[6], 'from', '-1')
 if ARGV[5] == 'NOT_YET' then
   return {ARGV[1], run, 1}
 end
@@ -18,11 +18,12 @@ local ready = math.min(tonumber(m[3]), now) + longest
 local changed = 0
 if ARGV[5] == 'AT_ONCE' then
   ready = now
+  call('HSET', KEYS[1], 'from', ARGV[6])
 elseif ARGV[5] == 'AFTER_CHANGE' then
   ready = now + longest
   changed = now
 end
 -- A pastAt of 0 makes the next proposal set past.
 call('HSET', KEYS[1], 'run', run, 'mrun', '', 'high', ARGV[3], 'floor', ARGV[3], 'past', ARGV[3], 'pastAt', '0',
-  'ready', text(ready), 'genAt', text(changed), 'moved', '0')
+  'ready', text(ready), 'genAt', text(changed))
 return {ARGV[1], run, 1}

@@ -27,7 +27,8 @@ import org.junit.jupiter.api.Test;
  * <p>A server's step takes no time. After a client's step, all waits run out; {@link SimulationTest} covers other timings.
  */
 class MembershipSearchTest {
-    private static final int DEPTH = Integer.getInteger("mortise.redlock.depth", 5);
+    private static final int DEPTH =
+            Integer.getInteger("mortise.redlock.depth", Integer.getInteger("mortise.simulation.scale", 1) > 1 ? 6 : 4);
     private static final Terms TERMS = new Terms(400, 1000);
     private static final long LEASE_MICROS = TERMS.longestMillis() * 1000;
     private static final String OLD = "a,b,c";
@@ -234,13 +235,14 @@ class MembershipSearchTest {
             late.forEach(write -> generations.add(write.roster().generation()));
             for (ModelServer server : servers) {
                 generations.add(server.memory("", "").generation());
+                generations.add(Math.max(0, server.memory("", "").movedFrom()));
             }
             List<Object> state = new ArrayList<>();
             for (ModelServer server : servers) {
                 Memory memory = server.memory("", OLD);
                 state.add(!memory.lost() ? "valid" : now - memory.markAtMicros() < LEASE_MICROS ? "just lost" : "lost");
                 state.add(generations.headSet(memory.generation()).size());
-                state.add(memory.moved());
+                state.add(generations.headSet(memory.movedFrom(), true).size());
                 state.add(memory.listed());
                 state.add(server.memory("", NEW).listed());
             }

@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -234,6 +235,40 @@ class MembershipTest {
         assertThat(lost.getAsBoolean()).isTrue();
         server(0).kill();
         holds.sure(client(uri(0, 1, 3)), "x", LEASE);
+    }
+
+    @Test
+    void replacementThatReachedOneMemberCanBeRepeated() throws Exception {
+        String generation = (String) server(0).ask("HGET", StoredLayout.META, "gen");
+        String list = Stream.of(uri(0, 1, 3).substring("redlock://".length()).split(",", -1))
+                .sorted()
+                .collect(Collectors.joining(","));
+        server(0)
+                .ask(
+                        "EVAL",
+                        Script.ENROL.text(),
+                        "1",
+                        StoredLayout.META,
+                        "call",
+                        String.valueOf(Long.parseLong(generation) + 1),
+                        list,
+                        (String) server(0).ask("HGET", StoredLayout.META, "ready"));
+        server(2).kill();
+        assertThat(RedlockLocks.replace(uri(0, 1, 3), Map.of()))
+                .singleElement()
+                .asString()
+                .contains("is a member");
+    }
+
+    @Test
+    void memberThatMissedAnInitialisationVotes() throws Exception {
+        restart(false, 0, 1);
+        deployment.proxies.get(2).refuse(true);
+        RedlockLocks.initialise(uri(0, 1, 2), deployment.options());
+        deployment.proxies.get(2).heal();
+        client(uri(0, 1, 2));
+        Object generation = server(0).ask("HGET", StoredLayout.META, "gen");
+        await().atMost(SOON).until(() -> generation.equals(server(2).ask("HGET", StoredLayout.META, "gen")));
     }
 
     @Test

@@ -48,7 +48,7 @@ final class ModelServer {
         private Terms terms;
         private long generation;
         private long generationAt = -1;
-        private boolean moved;
+        private long movedFrom = -1;
         private long was;
         private final Map<String, Long> lists = new HashMap<>(4);
         private String markRun = "";
@@ -68,7 +68,7 @@ final class ModelServer {
             copy.terms = terms;
             copy.generation = generation;
             copy.generationAt = generationAt;
-            copy.moved = moved;
+            copy.movedFrom = movedFrom;
             copy.was = was;
             copy.lists.putAll(lists);
             copy.markRun = markRun;
@@ -335,10 +335,11 @@ final class ModelServer {
                     && now - data.generationAt < data.terms.longestMillis() * 1000
                     && mutant != Mutant.M53_NEW_MEMBER_WAITS_FROM_ITS_MARK;
             return new Memory(
-                    null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed, data.moved);
+                    null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed, data.movedFrom);
         }
         String mark = mark(call);
-        return new Memory(mark, data.markAt, now, data.was, 0, data.terms, data.generation, listed, false, false);
+        return new Memory(
+                mark, data.markAt, now, data.was, 0, data.terms, data.generation, listed, false, data.movedFrom);
     }
 
     List<Roster> lists() {
@@ -352,9 +353,9 @@ final class ModelServer {
             return false;
         }
         if (roster.generation() > data.generation) {
+            data.movedFrom = data.generation;
             data.generation = roster.generation();
             data.generationAt = clockMicros.getAsLong();
-            data.moved = true;
         }
         data.lists.put(roster.addresses(), roster.generation());
         return true;
@@ -369,6 +370,7 @@ final class ModelServer {
             return false;
         }
         data.terms = terms;
+        data.movedFrom = admission == Admission.AT_ONCE ? roster.generation() : -1;
         data.generation = roster.generation();
         data.lists.put(roster.addresses(), roster.generation());
         if (admission == Admission.NOT_YET) {
@@ -381,7 +383,6 @@ final class ModelServer {
             case AFTER_CHANGE -> now + terms.longestMillis() * 1000;
         };
         data.generationAt = admission == Admission.AFTER_CHANGE ? now : -1;
-        data.moved = false;
         data.run = processRun;
         data.high = mutant == Mutant.M04_JOIN_WITHOUT_FLOOR ? 0 : floor;
         data.floor = data.high;

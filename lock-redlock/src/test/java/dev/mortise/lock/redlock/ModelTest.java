@@ -168,8 +168,8 @@ class ModelTest {
                     assertThat(ours.high()).as(said).isEqualTo(its.high());
                     assertThat(ours)
                             .as(said)
-                            .extracting(Memory::generation, Memory::listed, Memory::changed, Memory::moved)
-                            .containsExactly(its.generation(), its.listed(), its.changed(), its.moved());
+                            .extracting(Memory::generation, Memory::listed, Memory::changed, Memory::movedFrom)
+                            .containsExactly(its.generation(), its.listed(), its.changed(), its.movedFrom());
                     assertThat(model.lists()).as(said).containsExactlyInAnyOrderElementsOf(get(real.lists()));
                     assertThat(ours.terms()).as(said).isEqualTo(its.terms());
                     near(ours.nowMicros() / 1000, its.nowMicros() / 1000, said);

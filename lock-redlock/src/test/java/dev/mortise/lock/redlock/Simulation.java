@@ -468,7 +468,7 @@ final class Simulation {
         }
 
         private Memory invented() {
-            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, false);
+            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1);
         }
 
         @Override
@@ -618,7 +618,7 @@ final class Simulation {
                         m.generation(),
                         m.listed(),
                         m.changed(),
-                        m.moved()));
+                        m.movedFrom()));
             }
             if (mutant == Mutant.M06_JOIN_READS_TOO_FEW) {
                 CompletableFuture<Memory> few = memory.handle((m, failure) -> m == null || m.lost() ? invented() : m);
