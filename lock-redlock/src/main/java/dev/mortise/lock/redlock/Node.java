@@ -76,7 +76,7 @@ interface Node {
         /** One longest lease from now, because leases may still stand on a server that it replaces. */
         AFTER_CHANGE,
         AT_ONCE,
-        /** It only records the terms and the roster, and from then on refuses to join an earlier generation. */
+        /** It only records the terms and the roster, and refuses other generations' joins that are under way. */
         NOT_YET
     }
 

@@ -4,11 +4,15 @@
 -- ARGV  2 mark, 3 floor, 4 terms, 5 when it votes (see Node.Admission), 6 generation, 7 address list
 -- Returns  call, run, 1 if it accepted, else 0
 local m = call('HMGET', KEYS[1], 'mrun', 'mark', 'markAt', 'gen')
-if m[1] ~= run or m[2] ~= ARGV[2] or (tonumber(ARGV[6]) < tonumber(m[4] or '0') and ARGV[5] ~= 'AT_ONCE') then
+local reserved = ARGV[2] .. ':' .. ARGV[6]
+if m[1] ~= run or (m[2] ~= ARGV[2] and m[2] ~= reserved)
+    or (tonumber(ARGV[6]) < tonumber(m[4] or '0') and ARGV[5] ~= 'AT_ONCE') then
   return {ARGV[1], run, 0}
 end
 call('HSET', KEYS[1], 'terms', ARGV[4], 'gen', ARGV[6], 'list ' .. ARGV[7], ARGV[6], 'from', '-1')
 if ARGV[5] == 'NOT_YET' then
+  -- Joins of other generations that are under way now have the wrong mark.
+  call('HSET', KEYS[1], 'mark', reserved)
   return {ARGV[1], run, 1}
 end
 -- What it promised before it lost its memory has ended when a longest lease has gone by. Where the clock was set back

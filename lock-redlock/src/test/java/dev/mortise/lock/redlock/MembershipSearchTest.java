@@ -27,8 +27,8 @@ import org.junit.jupiter.api.Test;
  * <p>A server's step takes no time. After a client's step, all waits run out; {@link SimulationTest} covers other timings.
  */
 class MembershipSearchTest {
-    private static final int DEPTH =
-            Integer.getInteger("mortise.redlock.depth", Integer.getInteger("mortise.simulation.scale", 1) > 1 ? 6 : 4);
+    private static final int DEPTH = Integer.getInteger(
+            "mortise.redlock.depth", 4 + Math.min(2, Integer.getInteger("mortise.simulation.scale", 1) / 4));
     private static final Terms TERMS = new Terms(400, 1000);
     private static final long LEASE_MICROS = TERMS.longestMillis() * 1000;
     private static final String OLD = "a,b,c";

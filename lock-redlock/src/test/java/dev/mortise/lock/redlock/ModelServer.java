@@ -363,7 +363,9 @@ final class ModelServer {
 
     boolean join(String mark, Terms terms, long floor, Admission admission, Roster roster) {
         boolean unmarked = mutant == Mutant.M13_JOIN_WITHOUT_MARK_CHECK && !remembers();
-        if (!unmarked && (!data.markRun.equals(processRun) || !data.mark.equals(mark))) {
+        String reserved = mark + ":" + roster.generation();
+        boolean same = data.mark.equals(mark) || data.mark.equals(reserved);
+        if (!unmarked && (!data.markRun.equals(processRun) || !same)) {
             return false;
         }
         if (roster.generation() < data.generation && admission != Admission.AT_ONCE) {
@@ -374,6 +376,7 @@ final class ModelServer {
         data.generation = roster.generation();
         data.lists.put(roster.addresses(), roster.generation());
         if (admission == Admission.NOT_YET) {
+            data.mark = reserved;
             return true;
         }
         long now = clockMicros.getAsLong();
