@@ -61,8 +61,10 @@ public final class EtcdProvider implements BackendProvider {
                 .toList();
         Settings settings = new Settings(prefix, context);
         Connections connections = new Connections(uri.toString(), addresses, tls, context.callTimeout());
-        Login login =
-                new Login(connections, uri.user().orElse(null), () -> uri.currentSecret("password").orElse(""));
+        Login login = new Login(
+                connections,
+                uri.user().orElse(null),
+                () -> uri.currentSecret("password").orElse(""));
         return new EtcdBackend(new GrpcTransport(connections, login, settings.resendAfter()), settings).opened();
     }
 }

@@ -1,7 +1,5 @@
 package dev.mortise.lock.zookeeper;
 
-import java.util.Arrays;
-import java.nio.ByteBuffer;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.io.IOException;
@@ -9,8 +7,10 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;

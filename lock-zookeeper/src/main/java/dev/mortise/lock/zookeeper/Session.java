@@ -1,15 +1,15 @@
 package dev.mortise.lock.zookeeper;
 
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.Set;
-import java.nio.ByteBuffer;
 import dev.mortise.lock.spi.BackendContext;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 import org.apache.zookeeper.CreateMode;

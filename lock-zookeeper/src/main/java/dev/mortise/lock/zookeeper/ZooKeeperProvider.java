@@ -77,7 +77,9 @@ public final class ZooKeeperProvider implements BackendProvider {
         Tls.configure(config, uri, uri.get(TLS));
         List<Connector.Login> logins = uri.user()
                 .map(user -> List.of(new Connector.Login(
-                        "digest", () -> (user + ":" + uri.currentSecret("password").orElse("")).getBytes(StandardCharsets.UTF_8))))
+                        "digest",
+                        () -> (user + ":" + uri.currentSecret("password").orElse(""))
+                                .getBytes(StandardCharsets.UTF_8))))
                 .orElse(List.of());
         Connector connector = new Connector(() -> hosts, logins, config, Rights.parse(uri.get(ACL), !logins.isEmpty()));
         return ZooKeeperBackend.open(uri.toString(), connector, chroot(uri.path()), shortest, context);

@@ -1,16 +1,13 @@
 package dev.mortise.lock.zookeeper;
 
-import static org.awaitility.Awaitility.await;
-import dev.mortise.lock.Lease;
-import dev.mortise.lock.LockClient;
-import org.junit.jupiter.api.io.TempDir;
-import java.nio.file.Path;
-import java.nio.file.Files;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
+import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
@@ -23,6 +20,8 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -45,6 +44,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Who may lock: passwords, and the fewest rights with which everything works. */
 @Slow("login and permission configuration")
@@ -290,9 +290,13 @@ class ZooKeeperRightsTest {
             Files.writeString(file, "rotated");
             give(PATH + "/mortise", Perms.ALL, "least", "rotated");
 
-            assertThat(locks.lock("new session").withLease(Duration.ofSeconds(5)).tryRun(lease -> {})).isTrue();
+            assertThat(locks.lock("new session")
+                            .withLease(Duration.ofSeconds(5))
+                            .tryRun(lease -> {}))
+                    .isTrue();
             // The running session learns of the rotation from its first refusal.
-            await().ignoreException(LockStoreException.class).until(() -> locks.lock("same session").tryRun(lease -> {}));
+            await().ignoreException(LockStoreException.class)
+                    .until(() -> locks.lock("same session").tryRun(lease -> {}));
             assertThat(held.release()).isTrue();
         }
     }
