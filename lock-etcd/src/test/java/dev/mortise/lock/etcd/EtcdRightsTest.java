@@ -163,7 +163,8 @@ class EtcdRightsTest {
             root("user", "delete", "rotating");
             user("rotating", "secret2", "readwrite", RIGHTS);
 
-            assertThat(locks.lock("rotation").call(lease -> lease.token())).isGreaterThan(before);
+            long after = locks.lock("rotation").call(lease -> lease.token());
+            assertThat(after).isGreaterThan(before);
         }
     }
 
