@@ -7,6 +7,10 @@ import java.util.function.Supplier;
 final class SecretFile implements Supplier<String> {
     private final String option;
     private final String file;
+
+    /** A pipe can be read only once, and a second read could block. */
+    private final boolean regular;
+
     private String last;
     private boolean failing;
 
@@ -14,6 +18,7 @@ final class SecretFile implements Supplier<String> {
     SecretFile(String option, String file) {
         this.option = option;
         this.file = file;
+        regular = new File(UriText.strip(file)).isFile();
         last = TextFile.readSecret(option, file);
     }
 
@@ -24,8 +29,7 @@ final class SecretFile implements Supplier<String> {
     /** Keeps the last value while the file is missing or empty, as it can be in the middle of a rotation. */
     @Override
     public synchronized String get() {
-        // A pipe can be read only once, and a second read could block.
-        if (new File(UriText.strip(file)).isFile()) {
+        if (regular) {
             try {
                 last = TextFile.readSecret(option, file);
                 failing = false;
