@@ -86,6 +86,9 @@ abstract class PlainSession implements Dialect.Session {
             if (dialect.isBroken(e)) {
                 taint();
                 abandoned();
+            } else if (!own && dialect.isInFailover(e) && dialect.source.isExclusive(connection)) {
+                // A pool replaces it with a connection to the new primary.
+                taint();
             }
             throw e;
         }

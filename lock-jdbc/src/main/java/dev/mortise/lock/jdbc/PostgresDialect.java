@@ -387,6 +387,7 @@ class PostgresDialect extends ServerDialect {
     @Override
     public String what(SQLException e) {
         return switch (state(e)) {
+            case WARNING -> "the commit is not confirmed; the server sent " + e.getMessage();
             case "53300" -> "the server has no connection left for this role";
             case "40001", "40P01" -> "repeated conflicts with other transactions";
             case "55P03" -> "another transaction kept the row or the table locked for too long";

@@ -16,6 +16,8 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -125,6 +127,27 @@ class MaintenanceTest {
                     .isInstanceOfSatisfying(
                             LockStoreException.class,
                             e -> assertThat(e.isTransient()).isTrue());
+        }
+    }
+
+    @Test
+    void aPoolReplacesItsConnectionToADemotedPrimary() throws Exception {
+        MariaDbServer server = server(TestStore.Kind.MARIADB);
+        HikariDataSource pool = closing(new HikariDataSource());
+        pool.setJdbcUrl(server.url("test") + "?user=test");
+        pool.setMaximumPoolSize(1);
+        LockBackend client = closing(JdbcLocks.table(pool));
+        String before = sessionId(pool);
+
+        server.sql("SET GLOBAL read_only = 1");
+        assertThatThrownBy(() -> acquire(client, claim("a"))).hasMessageContaining("read_only");
+
+        assertThat(sessionId(pool)).isNotEqualTo(before);
+    }
+
+    private static String sessionId(HikariDataSource pool) throws SQLException {
+        try (Connection connection = pool.getConnection()) {
+            return JdbcTransactionLockTest.text(connection, "SELECT CONNECTION_ID()");
         }
     }
 
