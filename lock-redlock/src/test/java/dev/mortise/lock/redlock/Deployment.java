@@ -123,6 +123,11 @@ final class Deployment implements AutoCloseable {
         return client;
     }
 
+    /** Whether a client has recorded the server's loss of state. A join empties {@code mrun}, and leaves {@code mark}. */
+    static boolean hasLossMark(RedisServer server) {
+        return server.ask("HGET", StoredLayout.META, "mrun") instanceof String run && !run.isEmpty();
+    }
+
     /** Commands of this name that all servers ran, inside of scripts too. */
     long calls(String command) {
         return servers.stream()

@@ -342,7 +342,7 @@ class NarrowTest {
         client.ahead.addAndGet(Duration.ofSeconds(1).toNanos());
         client.granted(name, "b");
         client.release(name, "b");
-        await().until(() -> five.servers.get(other).ask("HGET", "mortise:redlock", "mark") != null);
+        await().until(() -> Deployment.hasLossMark(five.servers.get(other)));
         assertThat(five.initialise()).hasSize(1);
     }
 }

@@ -110,7 +110,7 @@ class RestartTest {
             }
         });
         opening.start();
-        await().until(() -> three.servers.get(1).ask("HGET", StoredLayout.META, "mark") != null);
+        await().until(() -> Deployment.hasLossMark(three.servers.get(1)));
         opening.interrupt();
         assertThat(failure.get(30, TimeUnit.SECONDS)).hasMessageContaining("interrupted");
         runOnce();
