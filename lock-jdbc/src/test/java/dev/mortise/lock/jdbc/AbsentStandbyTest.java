@@ -54,8 +54,10 @@ class AbsentStandbyTest {
 
     @AfterEach
     void close() throws Exception {
-        threads.shutdownNow();
+        threads.shutdown();
         server.sql("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()");
+        // A thread that still cancels commits would disturb the next test.
+        await().atMost(Duration.ofMinutes(1)).until(threads::isTerminated);
         for (AutoCloseable each : open) {
             each.close();
         }
@@ -154,7 +156,10 @@ class AbsentStandbyTest {
         Future<?> unused = threads.submit(() -> await().forever()
                 .pollInSameThread()
                 .pollInterval(Duration.ofMillis(20))
-                .until(() -> server.rows("SELECT pg_cancel_backend(pid) " + WAITING) == null));
+                .until(() -> {
+                    server.sql("SELECT pg_cancel_backend(pid) " + WAITING);
+                    return threads.isShutdown();
+                }));
 
         Claim claim = claim("new");
         Claim heir = claim("detached");
