@@ -1,0 +1,19 @@
+package dev.mortise.lock;
+
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.junit.jupiter.api.Tag;
+
+/**
+ * Moves a test from plain {@code ./verify} to {@code ./verify --faults}. It is for tests that inject a store fault, start
+ * client processes or wait for a real clock.
+ */
+@Tag("real-time")
+@net.jqwik.api.Tag("real-time")
+@Inherited
+@Retention(RetentionPolicy.RUNTIME)
+@Target({ElementType.TYPE, ElementType.METHOD})
+public @interface RealTime {}
