@@ -7,7 +7,6 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.OwnClientStore;
 import dev.mortise.lock.tck.testing.StoreTck;
 import io.etcd.jetcd.Client;
-import java.util.Set;
 import java.util.function.Consumer;
 
 /** The kit on {@link EtcdLocks#over}. */
@@ -16,11 +15,6 @@ class EtcdOverJetcdTckTest extends StoreTck {
     @Override
     protected Store store() {
         return new OwnClientStore<>(EtcdStore.three(), "jetcd", EtcdStore.CALL_TIMEOUT, EtcdOverJetcdTckTest::connect);
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of();
     }
 
     private static LockBackend connect(EtcdStore store, BackendContext context, Consumer<Runnable> onClose) {

@@ -6,7 +6,7 @@ import java.io.IOException;
 import java.sql.SQLException;
 
 /** The kit on MySQL with strategy {@code advisory}. */
-@Slow("plain ./verify installs no MySQL")
+@Slow("CI installs no MySQL")
 class MySqlAdvisoryTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {

@@ -7,7 +7,7 @@ import java.io.IOException;
 import java.sql.SQLException;
 
 /** The kit on {@link JdbcLocks#table}. */
-@Slow("plain ./verify installs no MySQL")
+@Slow("CI installs no MySQL")
 class MySqlOverHikariTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {

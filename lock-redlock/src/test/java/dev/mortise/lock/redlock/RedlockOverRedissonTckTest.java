@@ -8,7 +8,6 @@ import dev.mortise.lock.tck.testing.OwnClientStore;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.function.Consumer;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
@@ -21,11 +20,6 @@ class RedlockOverRedissonTckTest extends StoreTck {
     protected Store store() {
         return new OwnClientStore<>(
                 new FiveServers(), "Redisson", Deployment.CALL_TIMEOUT, RedlockOverRedissonTckTest::connect);
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of();
     }
 
     private static LockBackend connect(FiveServers store, BackendContext context, Consumer<Runnable> onClose) {

@@ -44,6 +44,7 @@ import org.opentest4j.TestAbortedException;
 @Execution(ExecutionMode.SAME_THREAD)
 public abstract class LockTck {
     private @Nullable Kit kit;
+    private Set<Rule> asked = Set.of();
     private Instant started = Instant.EPOCH;
     private long began;
 
@@ -67,6 +68,10 @@ public abstract class LockTck {
         began = System.nanoTime();
         Settings settings =
                 Settings.fromSystemProperties(EnumSet.allOf(Rule.class)).tolerating(toleratedFailures());
+        if (Boolean.getBoolean("mortise.tck.short")) {
+            settings = settings.shortened();
+        }
+        asked = settings.asked();
         kit = new Kit(
                 store(),
                 settings,
@@ -138,6 +143,10 @@ public abstract class LockTck {
         Kit run = kit;
         if (run == null) {
             throw new IllegalStateException("the store was not opened");
+        }
+        if (!asked.contains(rule)) {
+            // The rule gets no verdict, so the report says that the run is incomplete.
+            throw new TestAbortedException("rule " + rule.number() + " is skipped: mortise.tck.short is set");
         }
         RuleResult result = run.judge(rule);
         switch (result.status()) {

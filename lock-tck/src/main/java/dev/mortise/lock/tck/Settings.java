@@ -79,6 +79,13 @@ record Settings(
                 Set.copyOf(numbers));
     }
 
+    /** Without client processes, and without the rules that need store faults, routine operations or optional features. */
+    Settings shortened() {
+        Set<Rule> rules = EnumSet.copyOf(asked);
+        rules.removeIf(rule -> FaultRules.has(rule) || FeatureRules.has(rule) || rule.scope == Rule.Scope.ROUTINE);
+        return new Settings(clock, delays, seed, scenarios, prefix, alone, rules, longer, replay, false, tolerated);
+    }
+
     /** Whether to run the load test of rule 8.6. A run of that rule alone always does. */
     boolean withLoad() {
         return asked.size() == 1 || !Boolean.getBoolean("mortise.tck.skip-load");

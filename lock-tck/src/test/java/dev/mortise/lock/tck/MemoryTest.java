@@ -2,8 +2,10 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.spi.LockBackend;
+import org.junit.jupiter.api.Tag;
 
 /** The in-memory backend keeps all rules. */
+@Tag("both-tiers")
 class MemoryTest extends LockTck {
     @Override
     protected Store store() {

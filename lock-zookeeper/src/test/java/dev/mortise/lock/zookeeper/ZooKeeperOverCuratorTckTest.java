@@ -7,7 +7,6 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.OwnClientStore;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.util.List;
-import java.util.Set;
 import java.util.function.Consumer;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
@@ -20,11 +19,6 @@ class ZooKeeperOverCuratorTckTest extends StoreTck {
     protected Store store() {
         return new OwnClientStore<>(
                 ZooKeeperStore.three(), "Curator", ZooKeeperStore.CALL_TIMEOUT, ZooKeeperOverCuratorTckTest::connect);
-    }
-
-    @Override
-    protected Set<String> toleratedFailures() {
-        return Set.of();
     }
 
     private static LockBackend connect(ZooKeeperStore store, BackendContext context, Consumer<Runnable> onClose) {
