@@ -1,10 +1,7 @@
 package dev.mortise.lock.cli;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.MariaDbServer;
-import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -40,14 +37,9 @@ class MariaDbOutliveTest extends Outliving {
         server.signal("CONT");
     }
 
-    /** The port is nobody's: one line that says what was tried, and nothing has run. */
     @Test
     void noStore() throws Exception {
         server.kill();
-        Mortise next = next();
-        assertThat(next.exit()).isEqualTo(69);
-        assertThat(next.err()).contains(server.url("test")).hasLineCount(1);
-        assertThat(next.out()).isEmpty();
-        Files.createFile(log());
+        assertUnreachable(server.url("test"));
     }
 }

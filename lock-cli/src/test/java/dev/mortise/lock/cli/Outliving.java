@@ -195,6 +195,15 @@ abstract class Outliving {
                 .collect(Collectors.joining("\n"));
     }
 
+    /** The command does not run, and one line names the address that was tried. */
+    void assertUnreachable(String address) throws Exception {
+        Mortise next = next();
+        assertThat(next.exit()).isEqualTo(69);
+        assertThat(next.err()).contains(address).hasLineCount(1);
+        assertThat(next.out()).isEmpty();
+        Files.createFile(log());
+    }
+
     /** The arguments that name the store. */
     abstract List<String> store();
 

@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.PostgresServer;
-import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -83,14 +82,9 @@ class PostgresOutliveTest extends Outliving {
         assertThat(holder.exit()).as(holder.err()).isIn(0, 75);
     }
 
-    /** The port is nobody's: one line that says what was tried, and nothing has run. */
     @Test
     void noStore() throws Exception {
         server.kill();
-        Mortise next = next();
-        assertThat(next.exit()).isEqualTo(69);
-        assertThat(next.err()).contains(server.url()).hasLineCount(1);
-        assertThat(next.out()).isEmpty();
-        Files.createFile(log());
+        assertUnreachable(server.url());
     }
 }

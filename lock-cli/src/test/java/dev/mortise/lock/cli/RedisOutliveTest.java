@@ -1,7 +1,5 @@
 package dev.mortise.lock.cli;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import java.util.List;
@@ -33,14 +31,9 @@ class RedisOutliveTest extends Outliving {
         server.signal("CONT");
     }
 
-    /** The port is nobody's: one line that says what was tried, and nothing has run. */
     @Test
     void noStore() throws Exception {
         server.kill();
-        Mortise next = next();
-        assertThat(next.exit()).isEqualTo(69);
-        assertThat(next.err()).contains("redis://127.0.0.1:" + server.port()).hasLineCount(1);
-        assertThat(next.out()).isEmpty();
-        java.nio.file.Files.createFile(log());
+        assertUnreachable("redis://127.0.0.1:" + server.port());
     }
 }

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
-import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -58,16 +57,9 @@ class ZooKeeperOutliveTest extends Outliving {
         server.signal("CONT");
     }
 
-    /** The port is nobody's: one line that says what was tried, and nothing has run. */
     @Test
     void noStore() throws Exception {
         server.kill();
-        Mortise next = next();
-        assertThat(next.exit()).isEqualTo(69);
-        assertThat(next.err())
-                .contains("zookeeper://127.0.0.1:" + server.port())
-                .hasLineCount(1);
-        assertThat(next.out()).isEmpty();
-        Files.createFile(log());
+        assertUnreachable("zookeeper://127.0.0.1:" + server.port());
     }
 }

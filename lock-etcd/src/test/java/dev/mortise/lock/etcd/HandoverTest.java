@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Clients.Via;
-import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -19,47 +19,16 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A ticket ends by itself after one lease, and an heir keeps others out whatever happens to its requests. */
-class HandoverTest {
+class HandoverTest extends InterceptedFixture {
     private static final Duration SHORT = Duration.ofSeconds(3);
     private static final Duration LONG = Duration.ofMinutes(10);
-    private static final String MARKERS = "mortise//a0 marker/";
-
-    private static EtcdServer server;
-
-    private final AtomicLong clock = new AtomicLong();
-    private final Intercepted client = new Intercepted(
-            List.of(new Connections.Address("127.0.0.1", server.port())),
-            BackendContext.of(clock::get, Duration.ofSeconds(3)));
-    private final EtcdBackend backend = client.backend;
-    private final Clients clients = new Clients();
-
-    @BeforeAll
-    static void start() {
-        server = new EtcdServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        backend.close();
-        clients.close();
-        server.deleteAll("mortise//");
-    }
 
     private static Optional<Grant> tryAcquire(LockBackend by, String name, Duration lease) throws InterruptedException {
         return by.acquire(Holds.claim(name, lease), Duration.ZERO).grant();
@@ -75,6 +44,7 @@ class HandoverTest {
 
     @ParameterizedTest
     @EnumSource
+    @RealTime
     void anAbandonedTicketEndsWithoutAQuarantineWhileItsClientRenewsOthers(Via via) throws Exception {
         LockBackend holder = clients.backend(via, server.port());
         Grant other = tryAcquire(holder, "b", SHORT).orElseThrow();
@@ -93,6 +63,7 @@ class HandoverTest {
 
     @ParameterizedTest
     @EnumSource
+    @RealTime
     void aTicketAndAMarkSurviveTheirClientAndARestart(Via via) throws Exception {
         LockBackend holder = clients.backend(via, server.port());
         Grant ticket = tryAcquire(holder, "a", LONG).orElseThrow();
@@ -291,6 +262,7 @@ class HandoverTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @RealTime
     void aBrokenLockStaysClosedUntilItsHoldersDeadline(boolean breakerCloses) throws Exception {
         LockBackend holder = clients.backend(Via.URI, server.port());
         LockBackend breaker = clients.backend(Via.JETCD, server.port());

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.etcd.Clients.Via;
-import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
@@ -18,41 +17,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Marks are in no queue and are written once, and a listing shows exactly the holders. */
-class MarksAndListingTest {
+class MarksAndListingTest extends InterceptedFixture {
     private static final Duration LEASE = Duration.ofMinutes(10);
-
-    private static EtcdServer server;
-
-    private final Intercepted client = new Intercepted(
-            List.of(new Connections.Address("127.0.0.1", server.port())),
-            BackendContext.of(System::nanoTime, Duration.ofSeconds(3)));
-    private final EtcdBackend backend = client.backend;
-    private final Clients clients = new Clients();
-
-    @BeforeAll
-    static void start() {
-        server = new EtcdServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        backend.close();
-        clients.close();
-        server.deleteAll("mortise//");
-    }
 
     private static Claim claim(String name) {
         return Holds.claim(name, LEASE);

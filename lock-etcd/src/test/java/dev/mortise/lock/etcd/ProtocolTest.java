@@ -6,10 +6,10 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Transport.Result;
 import dev.mortise.lock.etcd.Transport.Ttl;
 import dev.mortise.lock.spi.Attempt;
-import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -24,47 +24,16 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Delayed requests, former leaders and shared leases on a real server. The test moves the client's clock. */
-class ProtocolTest {
+class ProtocolTest extends InterceptedFixture {
     private static final Duration LEASE = Duration.ofSeconds(20);
-    private static EtcdServer server;
-
-    private final AtomicLong clock = new AtomicLong();
-    private final Intercepted client = connect();
-    private final EtcdBackend backend = client.backend;
-
-    @BeforeAll
-    static void start() {
-        server = new EtcdServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        backend.close();
-        server.deleteAll("mortise//");
-    }
-
-    private Intercepted connect() {
-        return new Intercepted(
-                List.of(new Connections.Address("127.0.0.1", server.port())),
-                BackendContext.of(clock::get, Duration.ofSeconds(3)));
-    }
 
     private void pass(int seconds) {
         clock.addAndGet(TimeUnit.SECONDS.toNanos(seconds));
@@ -258,6 +227,7 @@ class ProtocolTest {
     }
 
     @Test
+    @RealTime
     void sweepRemovesOnlyOrphanedMarkers() throws Exception {
         try (EtcdBackend live = connect().backend) {
             live.acquire(Holds.claim("live", Duration.ofHours(1)), Duration.ZERO);
@@ -302,6 +272,7 @@ class ProtocolTest {
     }
 
     @Test
+    @RealTime
     void waiterFindsAReleaseWhoseWatchEventWasLost() throws Exception {
         client.losesWatchEvents = true;
         Grant held = grant("a");

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
-import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import io.etcd.jetcd.api.TxnRequest;
@@ -15,43 +15,16 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A revoked holder's marker lasts until its deadline, and then ends, whatever happens to the requests. */
-class QuarantineTest {
+@RealTime
+class QuarantineTest extends InterceptedFixture {
     private static final Duration LEASE = Duration.ofSeconds(20);
-    private static final String MARKERS = "mortise//a0 marker/";
-    private static EtcdServer server;
-
-    private final AtomicLong clock = new AtomicLong();
-    private final Intercepted client = new Intercepted(
-            List.of(new Connections.Address("127.0.0.1", server.port())),
-            BackendContext.of(clock::get, Duration.ofSeconds(3)));
-    private final EtcdBackend backend = client.backend;
-
-    @BeforeAll
-    static void start() {
-        server = new EtcdServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
-    @AfterEach
-    void close() {
-        backend.close();
-        server.deleteAll("mortise//");
-    }
 
     private Optional<Grant> tryAcquire(Claim claim) throws InterruptedException {
         return backend.acquire(claim, Duration.ZERO).grant();
