@@ -7,7 +7,9 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
@@ -170,6 +172,7 @@ class EtcdBackendTest {
     }
 
     @Test
+    @RealTime
     void renewalOfAThousandIsFourKeepAlivesAndElevenReads() throws Exception {
         try (EtcdBackend backend = direct()) {
             List<Grant> grants = Collections.synchronizedList(new ArrayList<>());
@@ -411,6 +414,7 @@ class EtcdBackendTest {
 
     /** Who waits is told by one watch of the whole line, which the first waiter began: nobody looks. */
     @Test
+    @RealTime
     void aHandOverBetweenClientsIsTwoTransactions() throws Exception {
         // Where nobody else writes, or a first waiter would look whether he has missed something.
         try (EtcdStore own = new EtcdStore();
@@ -673,11 +677,11 @@ class EtcdBackendTest {
             try (EtcdBackend backend = own.connect(timeout, Map.of());
                     EtcdBackend waiting = own.connect(timeout, Map.of())) {
                 Grant grant = grant(backend, claim("frozen"));
-                AtomicReference<Long> waited = new AtomicReference<>();
+                AtomicReference<Duration> waited = new AtomicReference<>();
+                Stopwatch watch = Stopwatch.start();
                 CountDownLatch begun = new CountDownLatch(1);
                 Duration patience = Duration.ofSeconds(3);
                 Thread waiter = EtcdStore.inAThread(() -> {
-                    long start = System.nanoTime();
                     begun.countDown();
                     try {
                         waiting.acquire(claim("frozen"), patience);
@@ -686,7 +690,7 @@ class EtcdBackendTest {
                     } catch (InterruptedException e) {
                         throw new AssertionError(e);
                     }
-                    waited.set(System.nanoTime() - start);
+                    waited.set(watch.elapsed());
                 });
                 begun.await();
                 await().atMost(LONG)
@@ -701,8 +705,7 @@ class EtcdBackendTest {
                     within(timeout, () -> backend.release(grant.claim()), true);
                     within(timeout, () -> backend.holder("frozen"), false);
                     waiter.join();
-                    assertThat(Duration.ofNanos(waited.get()))
-                            .isLessThan(patience.plus(timeout).plus(SCHEDULING));
+                    assertThat(waited.get()).isLessThan(patience.plus(timeout).plus(watch.allowance()));
                 } finally {
                     own.server.resume();
                 }
@@ -714,22 +717,19 @@ class EtcdBackendTest {
         }
     }
 
-    /** What a busy machine may add to a call that ends at its timeout. */
-    private static final Duration SCHEDULING = Duration.ofSeconds(2);
-
     private interface Call {
         void run() throws Exception;
     }
 
     private static void within(Duration timeout, Call call, boolean effect) {
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         assertThatThrownBy(call::run).isInstanceOfSatisfying(LockStoreException.class, e -> {
             if (effect) {
                 assertThat(e.mayHaveTakenEffect()).isTrue();
             }
             assertThat(e).hasMessageContaining("no answer in time").hasMessageContaining("etcd://");
         });
-        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(timeout.plus(SCHEDULING));
+        watch.assertWithin(timeout);
     }
 
     /** What is still on its way when it was given up finds no lease any more. */

@@ -9,7 +9,9 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -48,6 +50,7 @@ import org.junit.jupiter.api.Test;
  * What carries a claim fails: streams that end in silence, leases that somebody ends, answers that are lost, requests that
  * come too late, a history that is compacted. One client is beside the server, one behind a network that fails.
  */
+@RealTime
 class EtcdCarrierTest {
     /** Each as often as it was when it was written. */
     private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
@@ -55,9 +58,6 @@ class EtcdCarrierTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final Duration SHORT = Duration.ofSeconds(4);
-
-    /** What a busy machine may add. */
-    private static final Duration SLACK = Duration.ofSeconds(3);
 
     private static EtcdServer server;
     private static int number;
@@ -118,9 +118,9 @@ class EtcdCarrierTest {
     }
 
     private static Throwable thrownInTime(ThrowingCallable call) {
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         Throwable thrown = catchThrowable(call);
-        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(CALL_TIMEOUT.plus(SLACK));
+        watch.assertWithin(CALL_TIMEOUT);
         return thrown;
     }
 
@@ -149,13 +149,13 @@ class EtcdCarrierTest {
         for (TcpProxy.Mode mode : List.of(TcpProxy.Mode.DROP, TcpProxy.Mode.HOLD)) {
             way().replies(mode);
             for (int i = 0; i < 2; i++) {
-                long start = System.nanoTime();
+                Stopwatch watch = Stopwatch.start();
                 Throwable thrown = catchThrowable(() -> {
                     Renewal renewal = far.renew(List.of(hold.grant));
                     assertThat(renewal.live()).isEmpty();
                     assertThat(renewal.ended()).isEmpty();
                 });
-                assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(CALL_TIMEOUT.plus(SLACK));
+                watch.assertWithin(CALL_TIMEOUT);
                 if (thrown != null) {
                     assertThat(thrown).isInstanceOf(LockStoreException.class);
                 }

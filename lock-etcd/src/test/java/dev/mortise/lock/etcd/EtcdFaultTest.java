@@ -9,7 +9,9 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -31,6 +33,7 @@ import org.junit.jupiter.api.Test;
  * Whatever happens, no holder counts on a lock that another one was granted, tokens are unique and in the order of holding, no lease ends before its time, and calls end in time. What is stated of
  * service is in {@link #SERVICE}.
  */
+@RealTime
 class EtcdFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(2);
 
@@ -320,12 +323,12 @@ class EtcdFaultTest {
         Hold hold = holds.sure(client, "fault/majority", Duration.ofSeconds(30));
         cluster.member(0).kill();
         cluster.member(1).kill();
-        long begin = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         assertThat(org.assertj.core.api.Assertions.catchThrowableOfType(
                         LockStoreException.class,
                         () -> holds.take(client, Holds.claim("fault/other", LEASE), Duration.ZERO)))
                 .isNotNull();
-        assertThat(Duration.ofNanos(System.nanoTime() - begin)).isLessThan(CALL_TIMEOUT.plusSeconds(5));
+        watch.assertWithin(CALL_TIMEOUT);
         // Each by itself has no majority.
         Thread first = new Thread(cluster.member(0)::start);
         first.start();

@@ -8,6 +8,8 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -24,6 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Five servers, of which any two fail in every way, and what of it the backend promises to survive. */
+@RealTime
 class FaultTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
 
@@ -168,10 +171,10 @@ class FaultTest {
             for (int i = 0; i < 3; i++) {
                 fault.accept(i);
             }
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             LockStoreException e = catchThrowableOfType(
                     LockStoreException.class, () -> b.acquire(Holds.claim("three", LEASE), Duration.ofSeconds(60)));
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Deployment.CALL_TIMEOUT);
+            watch.assertWithin(Deployment.CALL_TIMEOUT);
             for (int i = 0; i < 5; i++) {
                 assertThat(e)
                         .hasMessageContaining("127.0.0.1:" + five.proxies.get(i).port() + ": ");

@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -23,6 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** "Held" means that somebody else has the lock. */
+@RealTime
 class SplitVoteTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 
@@ -76,15 +78,20 @@ class SplitVoteTest {
                 case "one paused" -> three.servers.get(2).signal("STOP");
                 default -> {}
             }
+            int winners = 0;
             for (int round = 0; round < 40; round++) {
                 String name = "job-" + round;
                 List<CompletableFuture<Optional<Lease>>> tries = clients.stream()
                         .map(client -> client.lock(name).tryAcquireAsync(Duration.ZERO))
                         .toList();
-                assertThat(tries.stream().flatMap(each -> each.join().stream()))
-                        .as("winners of round %d", round)
-                        .hasSize(1);
+                long won =
+                        tries.stream().filter(each -> each.join().isPresent()).count();
+                assertThat(won).as("winners of round %d", round).isLessThanOrEqualTo(1);
+                winners += (int) won;
             }
+            // A caller that the machine stalls for 100 ms looks like a holder to its rivals, so a rare round has no
+            // winner.
+            assertThat(winners).as("rounds with a winner").isGreaterThanOrEqualTo(38);
         } finally {
             clients.forEach(LockClient::close);
             proxies.forEach(TcpProxy::close);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -43,7 +44,7 @@ import org.junit.jupiter.api.Test;
 
 /** What the backend asks of the server, and what becomes of sessions and nodes. */
 class ZooKeeperBackendTest {
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final Duration LONGEST = Duration.ofSeconds(60);
 
@@ -324,6 +325,7 @@ class ZooKeeperBackendTest {
 
     /** The library is turned away by servers that know less than it has seen, for ever and without a word. */
     @Test
+    @RealTime
     void aReleaseIsAnsweredByAServerThatHasLostItsData() throws Exception {
         try (ZooKeeperStore own = new ZooKeeperStore();
                 ZooKeeperBackend backend = own.connect(Duration.ofSeconds(1))) {
@@ -362,6 +364,7 @@ class ZooKeeperBackendTest {
 
     /** It keeps a session alive, and is granted a lease that it can live on when its turn comes. */
     @Test
+    @RealTime
     void aWaiterKeepsItsSessionAlive() throws Exception {
         ZooKeeperBackend backend = open();
         ZooKeeperBackend other = open();

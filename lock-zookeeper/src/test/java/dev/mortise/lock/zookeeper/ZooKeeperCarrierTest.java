@@ -10,7 +10,9 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Loss;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.TcpProxy;
@@ -39,6 +41,7 @@ import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 
 /** One server, and what becomes of sessions, connections and nodes under a lock: lost replies, ends, meddling, interrupts. */
+@RealTime
 class ZooKeeperCarrierTest {
     private static final Duration LEASE = Duration.ofSeconds(10);
     private static final Duration SHORT = Duration.ofSeconds(1);
@@ -274,11 +277,10 @@ class ZooKeeperCarrierTest {
         a.release(a.sure("warm", LEASE));
         way().requests(TcpProxy.Mode.HOLD);
         Claim claim = Holds.claim("a", LEASE);
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
                 .isInstanceOf(LockStoreException.class);
-        assertThat(Duration.ofNanos(System.nanoTime() - start))
-                .isLessThan(Taker.CALL_TIMEOUT.plusMillis(500).plus(Duration.ofSeconds(4)));
+        watch.assertWithin(Taker.CALL_TIMEOUT.plusMillis(500));
         assertThat(a.undo(claim)).isFalse();
         way().heal();
         a.undone(claim);
@@ -304,15 +306,13 @@ class ZooKeeperCarrierTest {
                 default -> server.signal("STOP");
             }
             Claim claim = Holds.claim("a", LEASE);
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             try {
                 assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
                         .as(how)
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("127.0.0.1:" + way().port());
-                assertThat(Duration.ofNanos(System.nanoTime() - start))
-                        .as(how)
-                        .isLessThan(Taker.CALL_TIMEOUT.plusMillis(500).plus(Duration.ofSeconds(4)));
+                watch.assertWithin(Taker.CALL_TIMEOUT.plusMillis(500));
             } finally {
                 server.signal("CONT");
                 a.heal();

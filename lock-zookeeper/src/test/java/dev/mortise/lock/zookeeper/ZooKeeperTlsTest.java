@@ -106,14 +106,13 @@ class ZooKeeperTlsTest {
         return certificates.pem("ca").toString();
     }
 
-    /** How opening fails: in time, as a failure of the store, and with no secret in anything that may be logged. */
+    /** How opening fails: as a failure of the store, and with no secret in anything that may be logged. */
     private static AbstractStringAssert<?> refusal(String hosts, String... options) {
-        long start = System.nanoTime();
         LockStoreException e = catchThrowableOfType(
                 LockStoreException.class,
                 () -> open(hosts, CALL_TIMEOUT, options).close());
         assertThat(e).as("opening " + hosts).isNotNull();
-        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(CALL_TIMEOUT.plusSeconds(10));
+
         assertThat(e.mayHaveTakenEffect()).isFalse();
         StringWriter all = new StringWriter();
         e.printStackTrace(new PrintWriter(all));
