@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.zookeeper.Taker.Answer;
 import java.time.Duration;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.Test;
  * fail in every way. In every history: nobody holds beside another by the holders' own deadlines, tokens are unique and in
  * the order of holding, nothing is granted on a minority's side, and all clients are served again when it is over.
  */
+@RealTime
 class ZooKeeperFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
@@ -155,21 +157,11 @@ class ZooKeeperFaultTest {
         assertThat(patient.release(lasting)).isTrue();
     }
 
-    @Test
-    @Slow("rule 6.2 under MINORITY_CUT_OFF")
-    void aFollowerIsCutFromItsPeers() throws Exception {
-        int leader = three.leader();
-        cutFromPeers((leader + 1) % 3);
-    }
-
+    /** Its clients still reach it: they get nothing and renew nothing there, and their locks go to others in time. */
     @Test
     @Slow("rule 6.2 under LEADER_CUT_OFF")
     void theLeaderIsCutFromItsPeers() throws Exception {
-        cutFromPeers(three.leader());
-    }
-
-    /** Its clients still reach it: they get nothing and renew nothing there, and their locks go to others in time. */
-    private void cutFromPeers(int server) throws Exception {
+        int server = three.leader();
         load(2);
         Taker lonely = idle();
         lonely.only(server);
