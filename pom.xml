@@ -22,7 +22,6 @@
     <module>bom</module>
     <module>lock-api</module>
     <module>lock-tck</module>
-    <!-- ./verify builds two at a time, in this order. It keeps etcd away from the load of ZooKeeper's and Redlock's tests. -->
     <module>lock-jdbc</module>
     <module>lock-etcd</module>
     <module>lock-redis</module>
@@ -41,8 +40,8 @@
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- Test JVMs per module. With two modules at a time that makes four; more starve timeouts on two cores. -->
-    <mortise.forks>2</mortise.forks>
+    <!-- The limit on test JVMs for the whole build, which tests one module at a time. More starve timeouts on two cores. -->
+    <mortise.forks>3</mortise.forks>
     <!-- Generated cases per run of the kit. The thorough profile has the kit's full counts. -->
     <mortise.tck.scenarios>40</mortise.tck.scenarios>
     <mortise.tck.schedules>3</mortise.tck.schedules>
@@ -69,6 +68,10 @@
     <micrometer.version>1.15.12</micrometer.version>
     <shedlock.version>7.9.0</shedlock.version>
 
+    <mortise.lint.fork>true</mortise.lint.fork>
+    <mortise.lint.main>-Xplugin:ErrorProne -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=dev.mortise -XepOpt:NullAway:JSpecifyMode=true</mortise.lint.main>
+    <!-- Errors only: the warnings take as long as the compilation. -->
+    <mortise.lint.test>-Xplugin:ErrorProne -XepDisableAllWarnings -Xep:NullAway:OFF</mortise.lint.test>
     <!-- What JDK 17 does not know and would refuse to switch off. -->
     <lint.since-21/>
 
@@ -605,7 +608,7 @@
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
               <!-- error-prone reads javac's internals: a compiler of its own gets the ten options, Maven does not. -->
-              <fork>true</fork>
+              <fork>${mortise.lint.fork}</fork>
               <executable>${java.home}/bin/javac</executable>
               <compilerArgs combine.children="append">
                 <!-- Not: what a try body does not name is often a lease; exceptions are not for serialization. -->
@@ -646,7 +649,7 @@
                 <id>default-compile</id>
                 <configuration>
                   <compilerArgs combine.children="append">
-                    <arg>-Xplugin:ErrorProne -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=dev.mortise -XepOpt:NullAway:JSpecifyMode=true</arg>
+                    <arg>${mortise.lint.main}</arg>
                   </compilerArgs>
                 </configuration>
               </execution>
@@ -654,8 +657,7 @@
                 <id>default-testCompile</id>
                 <configuration>
                   <compilerArgs combine.children="append">
-                    <!-- Its errors alone: its warnings take as long as the compiler does. -->
-                    <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -Xep:NullAway:OFF</arg>
+                    <arg>${mortise.lint.test}</arg>
                   </compilerArgs>
                 </configuration>
               </execution>
@@ -694,6 +696,15 @@
       </build>
     </profile>
     <profile>
+      <!-- Plain ./verify leaves out Error Prone and NullAway, which take most of the compilation time. -->
+      <id>no-lint</id>
+      <properties>
+        <mortise.lint.fork>false</mortise.lint.fork>
+        <mortise.lint.main/>
+        <mortise.lint.test/>
+      </properties>
+    </profile>
+    <profile>
       <!-- `-Dmortise.only=lock-jdbc` (what `./verify lock-jdbc` says): the other modules are built, not tested. -->
       <id>only-one-module</id>
       <activation>
@@ -703,7 +714,6 @@
       </activation>
       <properties>
         <skipTests>true</skipTests>
-        <mortise.forks>4</mortise.forks>
         <mortise.simulation.scale>4</mortise.simulation.scale>
       </properties>
     </profile>

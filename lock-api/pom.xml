@@ -16,8 +16,6 @@
 
   <properties>
     <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
-    <!-- Nothing else is built beside it. -->
-    <mortise.forks>3</mortise.forks>
   </properties>
 
   <build>

@@ -15,8 +15,6 @@
   <description>Mortise beside the bare floor and the libraries people use today. Not published.</description>
 
   <properties>
-    <!-- Its tests start worker JVMs, and run beside the three test JVMs of lock-cli. -->
-    <mortise.forks>1</mortise.forks>
     <maven.install.skip>true</maven.install.skip>
     <maven.deploy.skip>true</maven.deploy.skip>
   </properties>

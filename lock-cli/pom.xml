@@ -15,8 +15,6 @@
   <description>mortise: run a command while holding a lock.</description>
 
   <properties>
-    <!-- Many tests, most of which wait. -->
-    <mortise.forks>3</mortise.forks>
     <!-- Not `release`, under which the option below does nothing. -->
     <maven.compiler.release/>
     <maven.compiler.source>17</maven.compiler.source>
@@ -98,6 +96,8 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
+          <!-- Maven's own JVM ignores the option below. -->
+          <fork>true</fork>
           <compilerArgs combine.children="append">
             <!-- Or sun.misc.Signal, which alone tells INT from TERM, is a warning that nothing else silences. -->
             <arg>-XDignore.symbol.file</arg>

@@ -14,11 +14,6 @@
   <name>Mortise: locks in etcd</name>
   <description>Locks in an etcd cluster, with fencing tokens: consensus.</description>
 
-  <properties>
-    <!-- One JVM beside another module's build: the test clusters elect a new leader after a stall of 650 ms. -->
-    <mortise.forks>1</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>
@@ -217,7 +212,6 @@
       </activation>
       <properties>
         <skipTests>false</skipTests>
-        <mortise.forks>4</mortise.forks>
       </properties>
     </profile>
   </profiles>

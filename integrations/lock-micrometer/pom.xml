@@ -70,7 +70,6 @@
       </activation>
       <properties>
         <skipTests>false</skipTests>
-        <mortise.forks>2</mortise.forks>
       </properties>
     </profile>
   </profiles>

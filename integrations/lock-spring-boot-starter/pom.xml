@@ -159,7 +159,6 @@
       </activation>
       <properties>
         <skipTests>false</skipTests>
-        <mortise.forks>2</mortise.forks>
       </properties>
     </profile>
   </profiles>

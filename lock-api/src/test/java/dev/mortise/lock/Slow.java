@@ -7,7 +7,7 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Leaves a test out of plain {@code ./verify}; {@code ./verify MODULE} and {@code ./verify --thorough} run it. A safety test
+ * Leaves a test out of CI; only {@code ./verify MODULE} and {@code ./verify --thorough} run it. A safety test
  * may carry this only if a kit rule covers it on the same store.
  */
 @Tag("slow")

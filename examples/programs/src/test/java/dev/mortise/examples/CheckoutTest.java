@@ -3,6 +3,7 @@ package dev.mortise.examples;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -10,6 +11,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import org.junit.jupiter.api.Test;
 
+@RealTime
 class CheckoutTest extends Programs {
     private static final String REFUSED = "409";
 

@@ -3,10 +3,12 @@ package dev.mortise.examples;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
+@RealTime
 class NightlyJobTest extends Programs {
     @Test
     void noSlotStartsTwiceAndTheJobOutlivesAKilledServer() throws Exception {

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Mortise and its guardian are killed and stopped at random instants of their lives, for a while: no command outlives
  * its lock, never two run at a time, and nothing is left after the lease.
  */
+@RealTime
 class AttackTest {
     private static final int LEASE = 2;
     private static final int AT_A_TIME = 3;

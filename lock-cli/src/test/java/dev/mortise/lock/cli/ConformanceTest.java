@@ -13,12 +13,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The conformance table against the kit's reports. The store modules are tested before this one. */
 class ConformanceTest {
     /** Each run checks its own row; this finds rows that no run supports. */
     @Test
+    @Tag("both-tiers")
     void everyRowHasAMatchingReport() throws IOException {
         List<Row> rows = ConformanceTable.rows();
         List<String> modules = rows.stream().map(Row::module).distinct().toList();

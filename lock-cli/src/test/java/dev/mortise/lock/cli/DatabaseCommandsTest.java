@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import java.nio.file.Path;
@@ -11,6 +12,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise prune}, and the commands on MySQL. */
+@RealTime
 class DatabaseCommandsTest extends CommandTest {
     @Test
     void pruneRefusesWhatItCannotPrune() throws Exception {
@@ -22,7 +24,7 @@ class DatabaseCommandsTest extends CommandTest {
     }
 
     @Test
-    @Slow("plain ./verify installs no MySQL")
+    @Slow("CI installs no MySQL")
     void theCommandsWorkOnMySql() throws Exception {
         try (MariaDbServer server = MariaDbServer.mySql(Map.of())) {
             // On a busy machine, a new JVM's first TLS handshake can take the whole default call timeout.

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -15,6 +16,7 @@ import org.junit.jupiter.api.io.TempDir;
  * What no guardian reaches, the resource turns away: a process that has left its session, was stopped, and goes on when
  * the lock is somebody else's, can neither write nor read with its old token.
  */
+@RealTime
 class LateWriteTest {
     private final Processes processes = new Processes();
 

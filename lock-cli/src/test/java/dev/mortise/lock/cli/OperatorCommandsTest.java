@@ -7,6 +7,7 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code mortise list}, {@code mortise break} and {@code --json}. */
+@RealTime
 class OperatorCommandsTest extends CommandTest {
     private static final String ODD_NAME = "a\"\\\n\u001b[2J\u202e%s<b>\u00fc\ud83d\udd12";
     private static final String ODD_LABEL = "\"},{\\%d";

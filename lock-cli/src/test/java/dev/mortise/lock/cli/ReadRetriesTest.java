@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.TcpProxy;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -15,6 +16,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.ParseResult;
 
 /** A short lease in the store's URI must not make the reading commands give up after one slow response. */
+@RealTime
 class ReadRetriesTest extends CommandTest {
     private static final String NAME = "wanted";
 

@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -21,6 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** What `mortise run` gives its command, and what it makes of the command's end. */
 @Execution(ExecutionMode.CONCURRENT)
+@RealTime
 class RunTest {
     private final Processes processes = new Processes();
 

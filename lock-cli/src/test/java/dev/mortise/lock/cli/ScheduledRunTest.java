@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.RealTime;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -13,6 +14,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code mortise run --slot}, {@code --once-per} and {@code mortise mark}. */
+@RealTime
 class ScheduledRunTest extends CommandTest {
     @ParameterizedTest
     @CsvSource({"--slot, 2026-03-01T02:00Z", "--once-per, 1h"})

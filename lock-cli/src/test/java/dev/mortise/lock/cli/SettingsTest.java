@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -17,6 +18,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.ParseResult;
 
 /** The command line uses each setting or refuses it. */
+@RealTime
 class SettingsTest {
     @TempDir
     private Path folder;

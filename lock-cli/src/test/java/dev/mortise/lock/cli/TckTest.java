@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
@@ -49,6 +50,7 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** {@code mortise tck}, on stores that others use. */
 @Execution(ExecutionMode.CONCURRENT)
+@RealTime
 class TckTest {
     private static final String SECRET = "sEsAmE-oPeN";
 

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.spi.Grant;
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Nobody gets a lock before the deadline of a holder whose key vanished. */
+@RealTime
 class EarlyRevocationTest {
     private static final Duration PATIENCE = Duration.ofMinutes(2);
 

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -34,6 +35,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** No waiter becomes a second holder in a hand-over, because it sees its own key go before the held one. */
+@RealTime
 class HandoverOrderTest {
     private static final Duration LEASE = Duration.ofSeconds(60);
     private static final String WATCHERS = "etcd_debugging_mvcc_watcher_total";

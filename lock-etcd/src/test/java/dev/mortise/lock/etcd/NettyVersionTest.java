@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Spring Boot 3 pins Netty 4.1, while this build uses 4.2. */
+@RealTime
 class NettyVersionTest {
     @Test
     void worksOnNetty41(@TempDir Path folder) throws Exception {

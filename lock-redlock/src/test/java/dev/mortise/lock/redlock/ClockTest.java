@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
@@ -28,6 +29,7 @@ import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 
 /** What clocks can do: those of servers let two hold the lock, and a token makes it harmless; those of clients nothing. */
+@RealTime
 class ClockTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
     private final Holds holds = new Holds();

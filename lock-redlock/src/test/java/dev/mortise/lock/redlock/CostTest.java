@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Grant;
@@ -237,6 +238,7 @@ class CostTest {
 
     /** A day after the last use nothing of a name is left: each key of it has its end. */
     @Test
+    @RealTime
     void nothingGrows() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
         for (int i = 0; i < 20; i++) {

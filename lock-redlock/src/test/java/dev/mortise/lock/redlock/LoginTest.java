@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.PrintedRights;
 import dev.mortise.lock.redis.RedisServer;
 import java.io.IOException;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A user with exactly the rights that the page prints, and a password in a file. */
+@RealTime
 class LoginTest {
     private final Deployment deployment = Deployment.threeDurable();
 

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Servers that lose their memory, or come back with an old one, while locks are held. */
+@RealTime
 class MemoryTest {
     private static final Duration LONGEST = Duration.ofSeconds(4);
     private static final Duration LEASE = Duration.ofSeconds(4);

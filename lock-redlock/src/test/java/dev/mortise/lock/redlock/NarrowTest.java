@@ -3,6 +3,7 @@ package dev.mortise.lock.redlock;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.Node.Answer;
 import dev.mortise.lock.redlock.Node.Kept;
@@ -249,6 +250,7 @@ class NarrowTest {
 
     /** The others are asked while the claim is released, in any order: nothing stays anywhere. */
     @Test
+    @RealTime
     void releaseRacesWithTheLateProposal() throws Exception {
         for (int i = 0; i < 300; i++) {
             String owner = "r" + i;

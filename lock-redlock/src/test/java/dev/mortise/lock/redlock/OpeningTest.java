@@ -11,6 +11,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.PrintedRights;
 import dev.mortise.lock.redis.RedisServer;
@@ -123,6 +124,7 @@ class OpeningTest {
 
     /** An address that comes to lead to another's server has no vote of its own. */
     @Test
+    @RealTime
     void addressThatMovesToAnotherServerHasNoVote() throws Exception {
         try (Deployment three = new Deployment(3)) {
             three.initialise();
@@ -177,6 +179,7 @@ class OpeningTest {
     }
 
     @Test
+    @RealTime
     void minorityMayBeDown() throws InterruptedException {
         try (Deployment three = new Deployment(3)) {
             three.initialise();

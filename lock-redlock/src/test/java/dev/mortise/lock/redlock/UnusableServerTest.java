@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
@@ -22,6 +23,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** An unusable minority gets no vote and hinders nobody. An unusable majority is an error that names the remedy. */
+@RealTime
 class UnusableServerTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
 

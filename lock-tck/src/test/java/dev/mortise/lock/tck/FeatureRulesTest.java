@@ -2,12 +2,14 @@ package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import java.time.Duration;
 import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Chapter 9 on a model. {@link WrongBackendsTest} shows that each rule finds its mistake. */
+@RealTime
 class FeatureRulesTest {
     static RuleResult judge(Store store, Rule rule) throws Exception {
         Delays delays = new Delays(Duration.ofMillis(150), Duration.ofSeconds(2));

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -33,6 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
+@RealTime
 class ProcessesTest {
     private static final Duration LEASE = Duration.ofMillis(600);
     private static final Duration LONGEST = Duration.ofSeconds(1);

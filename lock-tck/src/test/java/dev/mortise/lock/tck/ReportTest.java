@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Event.Op;
@@ -25,6 +26,7 @@ import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@RealTime
 class ReportTest {
     private static final String EVIL = "\"><script>alert(1)</script>&'\u202egnp\u0000\u001b[31m";
     private static final String SECRET = "correct-horse";

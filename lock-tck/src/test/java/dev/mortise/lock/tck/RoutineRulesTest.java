@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import dev.mortise.lock.RealTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Set;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Chapter 8 on a model. {@link WrongBackendsTest} shows that each rule finds its mistake. */
+@RealTime
 class RoutineRulesTest {
     private static Settings settings(Rule rule) {
         return Settings.dedicated(

@@ -2,6 +2,7 @@ package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Checker.Verdict;
 import java.io.IOException;
@@ -19,6 +20,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Every backend in {@link Wrong} is wrong, and the rule that it names must say so: no other rule counts. */
+@RealTime
 class WrongBackendsTest {
     /** What a run on a real store plays, corpus and generated ones. A wrong backend that needs more is not found there. */
     private static final List<Scenario> SCENARIOS = Stream.concat(

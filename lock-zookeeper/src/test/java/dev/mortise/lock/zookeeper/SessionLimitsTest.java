@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -18,6 +19,7 @@ import org.apache.zookeeper.ZooKeeper;
 import org.junit.jupiter.api.Test;
 
 /** Sessions under the limits that servers set. */
+@RealTime
 class SessionLimitsTest {
     private static ZooKeeperBackend connect(String hosts) {
         return ZooKeeperStore.connect(hosts, Duration.ofSeconds(3), Map.of());

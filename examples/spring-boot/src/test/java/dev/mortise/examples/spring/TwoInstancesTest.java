@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.net.URI;
@@ -16,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
+@RealTime
 class TwoInstancesTest {
     private static final int INCREMENTS = 400;
     private static final int INTERVAL_SECONDS = 2;
