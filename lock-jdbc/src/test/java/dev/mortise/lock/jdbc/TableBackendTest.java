@@ -112,18 +112,29 @@ class TableBackendTest {
         assertThat(b.release(loser)).isFalse();
     }
 
-    /** The lease is granted as asked, from a reading of the ticker before the send. */
+    /** The lease of an acquire and of a renewal counts from a reading of the ticker before the send. */
     @Test
     void sinceIsBeforeTheSend() {
+        // Only a statement advances this ticker, so a reading after the send is larger than one before it.
         AtomicLong ticker = new AtomicLong();
         LockBackend c = store.client(
-                BackendContext.of(ticker::incrementAndGet, Duration.ofSeconds(3)), connection -> connection);
-        long before = ticker.get();
+                BackendContext.of(ticker::get, TestStore.CALL_TIMEOUT),
+                connection -> TestStore.observed(connection, sql -> ticker.incrementAndGet()));
+
+        long beforeAcquire = ticker.get();
         Grant grant = granted(c, claim(NAME));
-        assertThat(grant.since()).isBetween(before, ticker.get());
         assertThat(grant.lease()).isEqualTo(LEASE);
-        long later = ticker.get();
-        assertThat(c.renew(List.of(grant)).live().get(0).since()).isGreaterThan(later - 1);
+        assertThat(grant.since())
+                .as("since of the acquire")
+                .isEqualTo(beforeAcquire)
+                .isLessThan(ticker.get());
+
+        long beforeRenewal = ticker.get();
+        Grant renewed = c.renew(List.of(grant)).live().get(0);
+        assertThat(renewed.since())
+                .as("since of the renewal")
+                .isEqualTo(beforeRenewal)
+                .isLessThan(ticker.get());
     }
 
     /** The claim lives for its whole lease from since, to the millisecond, and then ends. Rule 3.1 bounds when. */
