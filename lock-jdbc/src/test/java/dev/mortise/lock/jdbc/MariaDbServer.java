@@ -9,9 +9,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.sql.Connection;
 import java.sql.DriverManager;
-import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +19,7 @@ import java.util.Map;
  * that folder, and with the settings under which what is committed is on the disk. Its administrator {@code test} needs
  * no password; databases and users are made by the tests.
  */
-public final class MariaDbServer implements DatabaseServer {
+public final class MariaDbServer extends ManagedServer {
     private static final List<String> SETTINGS = List.of(
             "--bind-address=127.0.0.1",
             "--skip-name-resolve",
@@ -34,7 +32,6 @@ public final class MariaDbServer implements DatabaseServer {
     private static MariaDbServer shared;
     private static MariaDbServer sharedMySql;
 
-    private final ServerProcess process = new ServerProcess();
     private final Path folder = process.folder();
     private final Path data;
     private final boolean mysql;
@@ -78,6 +75,7 @@ public final class MariaDbServer implements DatabaseServer {
     }
 
     private MariaDbServer(boolean mysql, Map<String, String> environment, String[] settings) {
+        super(new ServerProcess());
         this.mysql = mysql;
         this.environment = environment;
         this.settings = List.of(settings);
@@ -144,13 +142,8 @@ public final class MariaDbServer implements DatabaseServer {
                 + " sudo apt-get install -y --no-install-recommends mariadb-server");
     }
 
-    /** Starts, on the port that it had, and returns when it answers and is this very server. */
     @Override
-    public void start() {
-        process.start(this::command, this::answers);
-    }
-
-    private ProcessBuilder command(int attempt) throws IOException {
+    ProcessBuilder command(int attempt) throws IOException {
         if (port == 0 || attempt > 3) {
             port = Ports.free();
         }
@@ -175,7 +168,8 @@ public final class MariaDbServer implements DatabaseServer {
         return builder;
     }
 
-    private boolean answers() throws IOException, SQLException {
+    @Override
+    boolean answers() throws IOException, SQLException {
         try (Connection connection = connect()) {
             Path pid = folder.resolve("pid");
             return Files.readString(pid).trim().equals(String.valueOf(process.pid()))
@@ -198,78 +192,17 @@ public final class MariaDbServer implements DatabaseServer {
     }
 
     /** The administrator's connection, to the database {@code test}. */
+    @Override
     Connection connect() throws SQLException {
         return DriverManager.getConnection(url("test") + "?user=test");
-    }
-
-    public void sql(String... statements) {
-        try (Connection connection = connect();
-                Statement statement = connection.createStatement()) {
-            for (String each : statements) {
-                statement.execute(each);
-            }
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    public String text(String query) {
-        try (Connection connection = connect()) {
-            return text(connection, query);
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    /** As text. */
-    public List<List<String>> rows(String query) {
-        try (Connection connection = connect();
-                Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(query)) {
-            List<List<String>> all = new ArrayList<>();
-            while (rows.next()) {
-                List<String> row = new ArrayList<>();
-                for (int i = 1; i <= rows.getMetaData().getColumnCount(); i++) {
-                    row.add(rows.getString(i));
-                }
-                all.add(row);
-            }
-            return all;
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    private static String text(Connection connection, String query) throws SQLException {
-        try (Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(query)) {
-            return rows.next() ? rows.getString(1) : null;
-        }
     }
 
     Path folder() {
         return folder;
     }
 
-    /** STOP or CONT. */
-    @Override
-    public void signal(String name) {
-        process.signal(name);
-    }
-
-    /** At once, as a crash would; the disk keeps what was flushed, and more. */
-    @Override
-    public void kill() {
-        process.kill();
-    }
-
     /** Ends it in order; it can be started again. */
     void stop() {
         process.stop("TERM");
-    }
-
-    @Override
-    public void close() {
-        process.close();
     }
 }

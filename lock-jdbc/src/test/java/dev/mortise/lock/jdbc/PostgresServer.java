@@ -9,9 +9,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.sql.Connection;
 import java.sql.DriverManager;
-import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -24,7 +22,7 @@ import java.util.stream.Stream;
  * A PostgreSQL server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket
  * in that folder. Its superuser {@code test} needs no password; everybody else does.
  */
-public final class PostgresServer implements DatabaseServer {
+public final class PostgresServer extends ManagedServer {
     private static final Path BINARIES = Path.of("/usr/lib/postgresql");
 
     /** Nothing but what we do writes to the log of this server, so that writes can be counted. */
@@ -48,7 +46,6 @@ public final class PostgresServer implements DatabaseServer {
 
     private final Path bin;
 
-    private final ServerProcess process = new ServerProcess("INT");
     private final Path folder = process.folder();
     private final Path data;
     private final boolean root = System.getProperty("user.name").equals("root");
@@ -79,6 +76,7 @@ public final class PostgresServer implements DatabaseServer {
     }
 
     private PostgresServer(Map<String, String> environment, int primary, String... settings) {
+        super(new ServerProcess("INT"));
         this.environment = Map.copyOf(environment);
         this.settings = List.of(settings);
         bin = binaries();
@@ -173,13 +171,8 @@ public final class PostgresServer implements DatabaseServer {
         }
     }
 
-    /** Starts, on the port that it had, and returns when it answers and is this very server. */
     @Override
-    public void start() {
-        process.start(this::command, this::answers);
-    }
-
-    private ProcessBuilder command(int attempt) throws IOException {
+    ProcessBuilder command(int attempt) throws IOException {
         if (port == 0 || attempt > 6) {
             port = Ports.free();
         }
@@ -194,7 +187,8 @@ public final class PostgresServer implements DatabaseServer {
         return builder;
     }
 
-    private boolean answers() throws IOException {
+    @Override
+    boolean answers() throws IOException {
         List<String> lines = Files.readAllLines(data.resolve("postmaster.pid"));
         return lines.size() >= 8
                 && lines.get(0).equals(String.valueOf(process.pid()))
@@ -217,48 +211,9 @@ public final class PostgresServer implements DatabaseServer {
     }
 
     /** The superuser's connection. */
+    @Override
     Connection connect() throws SQLException {
         return DriverManager.getConnection(url() + "?user=test");
-    }
-
-    public void sql(String... statements) {
-        try (Connection connection = connect();
-                Statement statement = connection.createStatement()) {
-            for (String each : statements) {
-                statement.execute(each);
-            }
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    public String text(String query) {
-        try (Connection connection = connect();
-                Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(query)) {
-            return rows.next() ? rows.getString(1) : null;
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
-    }
-
-    /** As text. */
-    public List<List<String>> rows(String query) {
-        try (Connection connection = connect();
-                Statement statement = connection.createStatement();
-                ResultSet rows = statement.executeQuery(query)) {
-            List<List<String>> all = new ArrayList<>();
-            while (rows.next()) {
-                List<String> row = new ArrayList<>();
-                for (int i = 1; i <= rows.getMetaData().getColumnCount(); i++) {
-                    row.add(rows.getString(i));
-                }
-                all.add(row);
-            }
-            return all;
-        } catch (SQLException e) {
-            throw new AssertionError(e);
-        }
     }
 
     /** Of all its processes. */
@@ -305,22 +260,5 @@ public final class PostgresServer implements DatabaseServer {
     /** Ends it in good order, without waiting for those who are connected. */
     void stop() {
         process.stop("INT");
-    }
-
-    /** STOP or CONT to all processes of the server, the one that makes new ones first. */
-    @Override
-    public void signal(String name) {
-        process.signal(name);
-    }
-
-    /** All processes at once, as a crash of the machine would; the disk keeps what was flushed, and more. */
-    @Override
-    public void kill() {
-        process.kill();
-    }
-
-    @Override
-    public void close() {
-        process.close();
     }
 }
