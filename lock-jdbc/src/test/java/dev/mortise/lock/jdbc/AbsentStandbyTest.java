@@ -14,9 +14,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.Collections;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -26,6 +24,7 @@ import java.util.concurrent.Future;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -39,7 +38,9 @@ class AbsentStandbyTest {
 
     private static PostgresServer server;
 
-    private final Deque<AutoCloseable> open = new ArrayDeque<>();
+    @AutoClose
+    private final Resources resources = new Resources();
+
     private final ExecutorService threads = Executors.newCachedThreadPool();
 
     @BeforeAll
@@ -58,14 +59,6 @@ class AbsentStandbyTest {
         server.sql("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()");
         // A thread that still cancels commits would disturb the next test.
         await().atMost(Duration.ofMinutes(1)).until(threads::isTerminated);
-        for (AutoCloseable each : open) {
-            each.close();
-        }
-    }
-
-    private <T extends AutoCloseable> T closing(T resource) {
-        open.push(resource);
-        return resource;
     }
 
     /** Returns when commits wait. */
@@ -87,7 +80,7 @@ class AbsentStandbyTest {
             return store.opened(Scene.surely(() -> store.provider()
                     .open(store.uri(Map.of("user", role, "password", role, "strategy", way)), context(timeout))));
         }
-        HikariDataSource pool = closing(new HikariDataSource());
+        HikariDataSource pool = resources.add(new HikariDataSource());
         pool.setJdbcUrl("jdbc:postgresql://127.0.0.1:" + port + "/postgres?prepareThreshold=0");
         pool.setUsername(role);
         pool.setPassword(role);
@@ -99,11 +92,12 @@ class AbsentStandbyTest {
     void timeoutsLeaveNoCommitWaiting(String way, boolean proxied) throws Exception {
         String mode = way.equals("advisory") ? "session" : "transaction";
         int port = proxied
-                ? closing(new PgBouncer(
+                ? resources
+                        .add(new PgBouncer(
                                 server, "pool_mode = " + mode, "ignore_startup_parameters = extra_float_digits"))
                         .port()
                 : server.port();
-        PostgresStore store = closing(new PostgresStore(server, port, "table"));
+        PostgresStore store = resources.add(new PostgresStore(server, port, "table"));
         LockBackend client = client(store, way, store.role(true), port, TIMEOUT);
         loseTheStandby();
 
@@ -126,7 +120,7 @@ class AbsentStandbyTest {
 
     @Test
     void closingAClientEndsItsWaitingCommit() {
-        PostgresStore store = closing(new PostgresStore(server));
+        PostgresStore store = resources.add(new PostgresStore(server));
         LockBackend client = client(store, "advisory", store.role(true), server.port(), Duration.ofMinutes(5));
         loseTheStandby();
         Future<?> unused = threads.submit(() -> acquire(client, claim("a")));
@@ -147,7 +141,7 @@ class AbsentStandbyTest {
         "pool, synchronous_commit = off"
     })
     void aCancelledWaitConfirmsNothingWhateverTheRoleHasSet(String way, String setting) {
-        PostgresStore store = closing(new PostgresStore(server));
+        PostgresStore store = resources.add(new PostgresStore(server));
         LockBackend client = client(store, way, store.role(true, setting), server.port(), Duration.ofSeconds(2));
         Grant held = granted(client, claim("held"));
         Grant detached = granted(client, claim("detached"));
@@ -186,10 +180,10 @@ class AbsentStandbyTest {
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
     void mariaDbSessionsThatWaitForAReplicaAreNotReplaced(String strategy) throws Exception {
-        MariaDbServer primary =
-                closing(new MariaDbServer("--log-bin=log", "--sync-binlog=1", "--rpl-semi-sync-master-timeout=600000"));
+        MariaDbServer primary = resources.add(
+                new MariaDbServer("--log-bin=log", "--sync-binlog=1", "--rpl-semi-sync-master-timeout=600000"));
         MariaDbStore store = new MariaDbStore(primary, strategy);
-        LockBackend client = closing(Scene.surely(() -> store.client(TIMEOUT)));
+        LockBackend client = resources.add(Scene.surely(() -> store.client(TIMEOUT)));
         primary.sql("SET GLOBAL rpl_semi_sync_master_enabled = 1");
 
         Callable<Void> caller = () -> {

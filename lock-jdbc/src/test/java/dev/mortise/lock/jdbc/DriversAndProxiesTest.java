@@ -19,15 +19,13 @@ import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -38,22 +36,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 class DriversAndProxiesTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
-    private final Deque<AutoCloseable> open = new ArrayDeque<>();
-
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : open) {
-            each.close();
-        }
-    }
-
-    private <T extends AutoCloseable> T closing(T resource) {
-        open.push(resource);
-        return resource;
-    }
+    @AutoClose
+    private final Resources resources = new Resources();
 
     private HikariDataSource pool(String url) {
-        HikariDataSource pool = closing(new HikariDataSource());
+        HikariDataSource pool = resources.add(new HikariDataSource());
         pool.setJdbcUrl(url);
         pool.setMaximumPoolSize(1);
         return pool;
@@ -75,14 +62,14 @@ class DriversAndProxiesTest {
     @ParameterizedTest
     @MethodSource("driversAndOptions")
     void eitherDriverWorksWithEitherServer(TestStore.Kind kind, String driver, String options) {
-        TestStore store = closing(kind.open(Path.of("unused")));
+        TestStore store = resources.add(kind.open(Path.of("unused")));
         String url = store.adminUrl().replaceFirst("jdbc:\\w+", driver) + options;
 
         for (String strategy : List.of("advisory", "table")) {
             StoreUri uri = StoreUri.parse(url, Map.of("strategy", strategy));
-            Operations.runAll(closing(Providers.find().open(uri, List.of(), context(TIMEOUT))));
+            Operations.runAll(resources.add(Providers.find().open(uri, List.of(), context(TIMEOUT))));
         }
-        Operations.runAll(closing(JdbcLocks.table(pool(url), Map.of(), context(TIMEOUT))));
+        Operations.runAll(resources.add(JdbcLocks.table(pool(url), Map.of(), context(TIMEOUT))));
     }
 
     /** The driver changes its protocol after five executions of a statement. */
@@ -100,15 +87,15 @@ class DriversAndProxiesTest {
                 "defaultRowFetchSize=1&adaptiveFetch=true&reWriteBatchedInserts=true"
             })
     void postgresWorksWithEachProtocolOption(String option) throws Exception {
-        PostgresStore store = closing(new PostgresStore());
+        PostgresStore store = resources.add(new PostgresStore());
         String url =
                 store.server.url() + "?user=test&options=-c%20default_transaction_isolation=serializable&" + option;
         List<LockBackend> clients = new ArrayList<>();
         for (String strategy : List.of("advisory", "table")) {
             StoreUri uri = StoreUri.parse(url, Map.of("strategy", strategy, "schema", store.schema));
-            clients.add(closing(store.provider().open(uri, context(TIMEOUT))));
+            clients.add(resources.add(store.provider().open(uri, context(TIMEOUT))));
         }
-        clients.add(closing(JdbcLocks.table(pool(url), store.schema, context(TIMEOUT))));
+        clients.add(resources.add(JdbcLocks.table(pool(url), store.schema, context(TIMEOUT))));
         granted(store.client(Map.of("strategy", "advisory")), claim("held", Duration.ofMinutes(10)));
 
         for (int i = 0; i < 7; i++) {
@@ -145,19 +132,19 @@ class DriversAndProxiesTest {
     @ParameterizedTest
     @MethodSource("innoDb")
     void readsReachThePrimaryOrTheSetupIsRefused(TestStore.Kind kind) throws Exception {
-        MariaDbStore store = closing((MariaDbStore) kind.open(Path.of("unused")));
-        MariaDbServer stale = closing(
+        MariaDbStore store = resources.add((MariaDbStore) kind.open(Path.of("unused")));
+        MariaDbServer stale = resources.add(
                 kind == TestStore.Kind.MYSQL
                         ? MariaDbServer.mySql(Map.of(), "--server-id=2")
                         : new MariaDbServer("--server-id=2"));
         stale.sql("CREATE DATABASE " + store.database);
         LockClient.connect(stale.url(store.database), Map.of("user", "test")).close();
-        Connection replica = closing(DriverManager.getConnection(stale.url(store.database) + "?user=test"));
+        Connection replica = resources.add(DriverManager.getConnection(stale.url(store.database) + "?user=test"));
         DataSource primary = pool(store.adminUrl());
         Predicate<String> select = sql -> sql.matches("(SET STATEMENT .*? FOR )?SELECT (?!VARIABLE_NAME).*");
 
-        Operations.runAll(
-                closing(JdbcLocks.table(splitting(primary, replica, select.and(sql -> !sql.endsWith("FOR UPDATE"))))));
+        Operations.runAll(resources.add(
+                JdbcLocks.table(splitting(primary, replica, select.and(sql -> !sql.endsWith("FOR UPDATE"))))));
 
         assertThatThrownBy(() -> JdbcLocks.table(splitting(primary, replica, select)))
                 .isInstanceOf(LockStoreException.class)
@@ -176,7 +163,7 @@ class DriversAndProxiesTest {
     @ParameterizedTest
     @MethodSource("statementsOfEachServer")
     void aStatementThatCannotRunIsReportedAtConnect(TestStore.Kind kind, String statement) {
-        TestStore store = closing(kind.open(Path.of("unused")));
+        TestStore store = resources.add(kind.open(Path.of("unused")));
 
         assertThatThrownBy(() -> store.client(
                         TIMEOUT,
@@ -199,7 +186,7 @@ class DriversAndProxiesTest {
                 "1 | PostgreSQL 15.5"
             })
     void anImitationOfPostgresGetsAWarning(int expected, String version) {
-        PostgresStore store = closing(new PostgresStore());
+        PostgresStore store = resources.add(new PostgresStore());
         store.server.sql("CREATE FUNCTION " + store.schema + ".version() RETURNS text RETURN '" + version + "'");
         String role = store.role(true, "search_path = " + store.schema + ", pg_catalog");
 

@@ -19,15 +19,13 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -41,7 +39,8 @@ class MaintenanceTest {
     @TempDir
     Path folder;
 
-    private final Deque<AutoCloseable> open = new ArrayDeque<>();
+    @AutoClose
+    private final Resources resources = new Resources();
 
     static Stream<TestStore.Kind> innoDb() {
         return TestStore.Kind.matching("MARIADB|MYSQL");
@@ -51,20 +50,8 @@ class MaintenanceTest {
         return TestStore.Kind.matching("(?!SQLITE).*");
     }
 
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : open) {
-            each.close();
-        }
-    }
-
-    private <T extends AutoCloseable> T closing(T resource) {
-        open.push(resource);
-        return resource;
-    }
-
     private MariaDbServer server(TestStore.Kind kind) {
-        return closing(kind == TestStore.Kind.MYSQL ? MariaDbServer.mySql(Map.of()) : new MariaDbServer());
+        return resources.add(kind == TestStore.Kind.MYSQL ? MariaDbServer.mySql(Map.of()) : new MariaDbServer());
     }
 
     /** The user has all rights, so the server itself would let it write. */
@@ -72,8 +59,8 @@ class MaintenanceTest {
     @MethodSource("innoDb")
     void aDemotedPrimaryGrantsAndRenewsNothing(TestStore.Kind kind) throws Exception {
         MariaDbServer server = server(kind);
-        MariaDbStore store = closing(new MariaDbStore(server, "table"));
-        HikariDataSource pool = closing(new HikariDataSource());
+        MariaDbStore store = resources.add(new MariaDbStore(server, "table"));
+        HikariDataSource pool = resources.add(new HikariDataSource());
         pool.setJdbcUrl(store.adminUrl());
         Map<String, Consumer<LockBackend>> operations = new TreeMap<>();
         Grant held = granted(store.client(), claim("held", Duration.ofMinutes(10)));
@@ -111,8 +98,8 @@ class MaintenanceTest {
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
     void aPostgresServerThatWasMadeReadOnlyGrantsAndRenewsNothing(String strategy) {
-        PostgresServer server = closing(new PostgresServer());
-        PostgresStore store = closing(new PostgresStore(server, strategy));
+        PostgresServer server = resources.add(new PostgresServer());
+        PostgresStore store = resources.add(new PostgresStore(server, strategy));
         LockBackend client = store.client();
         Grant held = granted(client, claim("held"));
 
@@ -133,10 +120,10 @@ class MaintenanceTest {
     @Test
     void aPoolReplacesItsConnectionToADemotedPrimary() throws Exception {
         MariaDbServer server = server(TestStore.Kind.MARIADB);
-        HikariDataSource pool = closing(new HikariDataSource());
+        HikariDataSource pool = resources.add(new HikariDataSource());
         pool.setJdbcUrl(server.url("test") + "?user=test");
         pool.setMaximumPoolSize(1);
-        LockBackend client = closing(JdbcLocks.table(pool));
+        LockBackend client = resources.add(JdbcLocks.table(pool));
         String before = sessionId(pool);
 
         server.sql("SET GLOBAL read_only = 1");
@@ -154,7 +141,7 @@ class MaintenanceTest {
     @Test
     void aHolderOnADemotedPrimaryLearnsOfItsLoss() throws Exception {
         MariaDbServer server = server(TestStore.Kind.MARIADB);
-        LockClient locks = closing(LockClient.connect(server.url("test"), Map.of("user", "test")));
+        LockClient locks = resources.add(LockClient.connect(server.url("test"), Map.of("user", "test")));
         Lease lease = locks.lock("job").withLease(Duration.ofSeconds(2)).acquire();
 
         server.sql("SET GLOBAL read_only = 1");
@@ -166,15 +153,15 @@ class MaintenanceTest {
     @ValueSource(strings = {"advisory", "table"})
     void aClientWarnsAndContinuesWhenCommitsStopBeingDurable(String strategy) throws Exception {
         MariaDbServer mariaDb = server(TestStore.Kind.MARIADB);
-        TcpProxy first = closing(new TcpProxy(mariaDb.port()));
+        TcpProxy first = resources.add(new TcpProxy(mariaDb.port()));
         continuesAfter(
-                closing(new MariaDbStore(mariaDb, first.port(), strategy)),
+                resources.add(new MariaDbStore(mariaDb, first.port(), strategy)),
                 first,
                 () -> mariaDb.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 2"));
 
         PostgresServer postgres = PostgresServer.shared();
-        TcpProxy second = closing(new TcpProxy(postgres.port()));
-        PostgresStore store = closing(new PostgresStore(postgres, second.port(), strategy));
+        TcpProxy second = resources.add(new TcpProxy(postgres.port()));
+        PostgresStore store = resources.add(new PostgresStore(postgres, second.port(), strategy));
         continuesAfter(store, second, () -> postgres.sql("ALTER TABLE " + store.schema + ".mortise_lock SET UNLOGGED"));
     }
 
@@ -195,7 +182,7 @@ class MaintenanceTest {
     @ParameterizedTest
     @MethodSource("servers")
     void newConnectionsUseTheRotatedPassword(TestStore.Kind kind) throws Exception {
-        TestStore store = closing(kind.open(folder));
+        TestStore store = resources.add(kind.open(folder));
         store.client().close();
         String user;
         String rotate;
@@ -213,9 +200,9 @@ class MaintenanceTest {
         }
         String url = store.arguments().get(0);
         String port = url.replaceFirst(".*127\\.0\\.0\\.1:(\\d+).*", "$1");
-        TcpProxy network = closing(new TcpProxy(Integer.parseInt(port)));
+        TcpProxy network = resources.add(new TcpProxy(Integer.parseInt(port)));
         Path file = Files.writeString(folder.resolve("password"), user + "\n");
-        LockClient locks = closing(LockClient.connect(
+        LockClient locks = resources.add(LockClient.connect(
                 url.replace(":" + port, ":" + network.port()),
                 store.options(Map.of("user", user, "password-file", file.toString()))));
         long before = locks.lock("a").call(Lease::token);
