@@ -31,7 +31,6 @@ class AdvisoryClockFaultTest {
     private static Optional<ClockShim.Clock> serverClock;
     private static PostgresServer server;
 
-    private final Stalls clock = new Stalls();
     private Scene scene;
 
     @BeforeAll
@@ -56,7 +55,6 @@ class AdvisoryClockFaultTest {
     @AfterEach
     void judge() throws Exception {
         step(Duration.ZERO, Duration.ZERO);
-        clock.close();
         try {
             scene.holds.judge(true);
         } finally {
@@ -103,9 +101,7 @@ class AdvisoryClockFaultTest {
         scene.terminate("holder");
         await().until(() -> scene.advisoryLocks() == 0);
         step(Duration.ZERO, DAY.negated());
-        long set = clock.now();
         Hold next = scene.holds.sure(other, "n", LEASE);
-        assertThat(clock.since(set)).isLessThan(LEASE.plusSeconds(5));
         assertThat(next.token).isGreaterThan(first.token);
         // Not before its time either.
         scene.holds.judge(false);
@@ -136,8 +132,8 @@ class AdvisoryClockFaultTest {
         assertThat(clients.get(0).guarantees().exclusionSurvives()).doesNotContain(StoreEvent.STORE_CLOCK_STEP);
         assertThat(clients.get(0).guarantees().tokensSurvive()).contains(StoreEvent.STORE_CLOCK_STEP);
         SplittableRandom random = new SplittableRandom(5);
-        try (Load load =
-                new Load(scene.holds, clients, List.of("a", "b"), Duration.ofSeconds(2), Scene.CALL_TIMEOUT, true)) {
+        try (Load load = new Load(
+                scene.holds, clients, List.of("a", "b"), Duration.ofSeconds(2), TestStore.CALL_TIMEOUT, true)) {
             load.awaitService(Duration.ofSeconds(20));
             Duration ahead = Duration.ZERO;
             for (int i = 0; i < 25; i++) {

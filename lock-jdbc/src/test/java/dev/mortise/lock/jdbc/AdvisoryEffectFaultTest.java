@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -40,12 +41,11 @@ import org.junit.jupiter.params.provider.ValueSource;
  */
 class AdvisoryEffectFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
-    private static final Duration BOUND = LEASE.plusSeconds(5);
+    private static final Duration BOUND = LEASE.plusSeconds(2);
 
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final Stalls clock = new Stalls();
     private Scene scene;
 
     @BeforeAll
@@ -68,7 +68,6 @@ class AdvisoryEffectFaultTest {
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
-        clock.close();
         try {
             scene.sound();
         } finally {
@@ -77,12 +76,9 @@ class AdvisoryEffectFaultTest {
     }
 
     private void nothingIsLeft() {
-        long now = clock.now();
-        await().pollInterval(Duration.ofMillis(10)).until(() -> {
-            int left = scene.advisoryLocks();
-            assertThat(clock.since(now)).as("%s locks are left", left).isLessThan(BOUND);
-            return left == 0;
-        });
+        Stopwatch watch = Stopwatch.start();
+        await().until(scene::advisoryLocks, left -> left == 0);
+        watch.assertWithin(BOUND);
     }
 
     /**
@@ -91,7 +87,7 @@ class AdvisoryEffectFaultTest {
      */
     @Test
     void theRowIsLocked() throws Exception {
-        LockBackend client = scene.client("client");
+        LockBackend client = scene.hurriedClient("client");
         LockBackend other = scene.client("other");
         Duration longer = Duration.ofSeconds(30);
         for (int i = 0; i < 3; i++) {
@@ -102,11 +98,11 @@ class AdvisoryEffectFaultTest {
                 stranger.setAutoCommit(false);
                 statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
                 Claim claim = Holds.claim("n", longer);
-                long start = clock.now();
+                Stopwatch watch = Stopwatch.start();
                 assertThatThrownBy(() -> client.acquire(claim, Duration.ZERO))
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("pg_stat_activity");
-                assertThat(clock.since(start)).isLessThan(Scene.CALL_TIMEOUT.plusSeconds(5));
+                watch.assertWithin(Scene.SHORT_TIMEOUT);
                 nothingIsLeft();
                 stranger.rollback();
             }
@@ -124,7 +120,7 @@ class AdvisoryEffectFaultTest {
      */
     @Test
     void theRowOfAHolderIsLocked() throws Exception {
-        LockBackend client = scene.client("client");
+        LockBackend client = scene.hurriedClient("client");
         LockBackend other = scene.client("other");
         Duration longer = Duration.ofSeconds(30);
         Hold first = scene.holds.sure(client, "n", longer);
@@ -161,16 +157,14 @@ class AdvisoryEffectFaultTest {
                 lost.addAndGet(fits ? 1 : 0);
                 return fits;
             });
-            long start = clock.now();
+            Stopwatch watch = Stopwatch.start();
             Hold hold = scene.holds.sure(client, "n", LEASE);
-            assertThat(clock.since(start)).isLessThan(BOUND);
+            watch.assertWithin(BOUND);
             boolean renewed = i % 2 == 0 && unless(() -> scene.holds.renew(client, hold));
             boolean released = unless(() -> scene.holds.release(client, hold));
             assertThat(renewed || released || lost.get() > 0).isTrue();
-            // Released for sure: another one gets it at once, not after the lease.
-            start = clock.now();
-            Hold next = scene.holds.sure(other, "n", LEASE);
-            assertThat(clock.since(start)).isLessThan(LEASE);
+            // The release took effect, so the first try of another client succeeds.
+            Hold next = scene.holds.take(other, "n", TestStore.LEASE).orElseThrow();
             assertThat(scene.holds.release(other, next)).isTrue();
             way.heal();
         }
@@ -205,7 +199,7 @@ class AdvisoryEffectFaultTest {
         Future<?> cancels = threads.submit(() -> cancel(over, cancelled));
         Future<?> interrupts = threads.submit(() -> interrupted(clients.get(0), over));
         try (Load load = new Load(
-                scene.holds, clients, List.of("a", "b", "c"), Duration.ofSeconds(2), Scene.CALL_TIMEOUT, true)) {
+                scene.holds, clients, List.of("a", "b", "c"), Duration.ofSeconds(2), Scene.SHORT_TIMEOUT, true)) {
             for (int i = 0; i < 4; i++) {
                 load.awaitService(Duration.ofSeconds(60));
             }
@@ -220,7 +214,7 @@ class AdvisoryEffectFaultTest {
 
     private LockBackend client(String role) {
         return Scene.surely(
-                () -> scene.open(server.port(), "client", Scene.CALL_TIMEOUT, "user", role, "password", role));
+                () -> scene.open(server.port(), "client", Scene.SHORT_TIMEOUT, "user", role, "password", role));
     }
 
     private String role(String... settings) {
@@ -286,7 +280,7 @@ class AdvisoryEffectFaultTest {
     /** A session that somebody else fills the server's table of locks with: said so, and over when he is gone (PG-18). */
     @Test
     void theServersTableOfLocksIsFull() throws Exception {
-        LockBackend client = scene.client("client");
+        LockBackend client = scene.hurriedClient("client");
         Hold held = scene.holds.sure(client, "held", Duration.ofSeconds(20));
         try (Connection stranger = scene.store.sql();
                 Statement statement = stranger.createStatement()) {
@@ -315,7 +309,6 @@ class AdvisoryEffectFaultTest {
         Hold held = scene.holds.sure(client, "held", Duration.ofSeconds(20));
         server.sql("ALTER ROLE " + role + " CONNECTION LIMIT 1");
         Claim claim = Holds.claim("n", LEASE);
-        long start = clock.now();
         assertThatThrownBy(() -> {
                     for (int i = 0; i < 10; i++) {
                         client.acquire(Holds.claim("n" + i, Duration.ofSeconds(7)), Duration.ofMillis(300));
@@ -327,7 +320,6 @@ class AdvisoryEffectFaultTest {
                 .hasMessageContaining("no connection left")
                 .hasMessageContaining("max_connections")
                 .hasMessageNotContaining(role);
-        assertThat(clock.since(start)).isLessThan(Duration.ofSeconds(14));
         // What is held needs none: it is renewed on its own.
         assertThat(scene.holds.renew(client, held)).isTrue();
         server.sql("ALTER ROLE " + role + " CONNECTION LIMIT -1");

@@ -88,11 +88,11 @@ class AdvisoryFailoverTest {
     }
 
     private LockBackend of(String url) {
-        return Scene.surely(() -> scene.open(url, Scene.CALL_TIMEOUT));
+        return Scene.surely(() -> scene.open(url, Scene.SHORT_TIMEOUT));
     }
 
     private Load load(LockBackend... clients) {
-        Load load = new Load(scene.holds, List.of(clients), NAMES, LEASE, Scene.CALL_TIMEOUT, true);
+        Load load = new Load(scene.holds, List.of(clients), NAMES, LEASE, Scene.SHORT_TIMEOUT, true);
         load.awaitService(SERVICE);
         return load;
     }

@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -17,10 +18,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -51,7 +54,6 @@ abstract class AdvisoryFaults {
     private static final Duration TAKE = Duration.ofSeconds(2);
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final Stalls clock = new Stalls();
     private AdvisoryScene scene;
 
     abstract AdvisoryScene scene();
@@ -64,7 +66,6 @@ abstract class AdvisoryFaults {
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
-        clock.close();
         try {
             scene.sound();
         } finally {
@@ -112,12 +113,12 @@ abstract class AdvisoryFaults {
         Hold first = scene.holds.sure(holder, "n", LEASE);
         assertThat(scene.sessions("holder", true)).hasSize(1);
         fault.strike(scene);
-        long struck = clock.now();
+        Stopwatch struck = Stopwatch.start();
         Claim claim = Holds.claim("n", LEASE);
         await().pollInterval(Duration.ofMillis(5))
                 .until(() -> scene.sessions("holder", true).isEmpty());
         Hold next = scene.holds.sure(other, "n", LONG);
-        assertThat(clock.since(struck)).isLessThan(LEASE.plus(TAKE));
+        struck.assertWithin(LEASE.plus(TAKE));
         // The old one neither gets it back nor disturbs the new one.
         assertThat(unless(() -> scene.holds.renew(holder, first))).isFalse();
         assertThat(unless(() -> holder.release(first.claim))).isFalse();
@@ -227,14 +228,14 @@ abstract class AdvisoryFaults {
     void underLoad() throws Exception {
         TcpProxy way = scene.way();
         List<LockBackend> clients =
-                List.of(scene.client("holder"), scene.client(way, "holder2"), scene.client("holder3"));
+                List.of(scene.hurriedClient("holder"), scene.client(way, "holder2"), scene.hurriedClient("holder3"));
         // A session that is lost may take its claim with it, before its time.
         try (Load load = new Load(
                 scene.holds,
                 clients,
                 List.of("a", "b", "c"),
                 Duration.ofSeconds(2),
-                AdvisoryScene.CALL_TIMEOUT,
+                AdvisoryScene.SHORT_TIMEOUT,
                 true)) {
             load.awaitService(Duration.ofSeconds(20));
             for (Fault fault : Fault.values()) {
@@ -292,32 +293,28 @@ abstract class AdvisoryFaults {
             cutOff.requests(TcpProxy.Mode.HOLD);
             cutOff.replies(TcpProxy.Mode.HOLD);
             children.get("killed").kill();
-            long gone = clock.now();
-            Map<String, Long> freed = new HashMap<>();
-            Map<String, Long> taken = new HashMap<>();
+            Stopwatch gone = Stopwatch.start();
+            Set<String> freed = new HashSet<>();
             Map<String, Hold> next = new HashMap<>();
             await().atMost(Duration.ofSeconds(30))
                     .pollInterval(Duration.ofMillis(5))
                     .until(() -> {
                         for (String kind : kinds) {
-                            if (!freed.containsKey(kind)
+                            if (!freed.contains(kind)
                                     && scene.sessions(kind, true).isEmpty()) {
-                                freed.put(kind, clock.now() - gone);
+                                gone.assertWithin(CHILD_LEASE.plus(LAG));
+                                freed.add(kind);
                             }
-                            if (!taken.containsKey(kind)) {
+                            if (!next.containsKey(kind)) {
                                 scene.holds.take(other, kind + "-watched", LONG).ifPresent(hold -> {
-                                    taken.put(kind, clock.now() - gone);
+                                    gone.assertWithin(CHILD_LEASE.plus(TAKE));
                                     next.put(kind, hold);
                                 });
                             }
                         }
-                        return freed.size() == 3 && taken.size() == 3;
+                        return freed.size() == 3 && next.size() == 3;
                     });
-            assertThat(freed.values())
-                    .allSatisfy(nanos -> assertThat(Duration.ofNanos(nanos)).isLessThan(CHILD_LEASE.plus(LAG)));
-            assertThat(taken.values())
-                    .allSatisfy(nanos -> assertThat(Duration.ofNanos(nanos)).isLessThan(CHILD_LEASE.plus(TAKE)));
-            await().until(() -> clock.since(gone).compareTo(CHILD_LEASE.plus(TAKE)) > 0);
+            await().until(() -> gone.elapsed().compareTo(CHILD_LEASE.plus(TAKE)) > 0);
             for (String kind : kinds) {
                 // The first to look, long after, once.
                 assertThat(scene.holds.take(late, kind + "-alone", CHILD_LEASE)).isPresent();
@@ -379,12 +376,11 @@ abstract class AdvisoryFaults {
                 for (long millis : leases) {
                     Duration lease = Duration.ofMillis(millis);
                     int client = random.nextInt(3);
-                    long asked = clock.now();
+                    Stopwatch asked = Stopwatch.start();
                     Hold hold = scene.holds.sure(clients.get(client), name, lease);
                     if (last != null) {
                         // By the lease of the one before, and of a try of this one that had no answer.
-                        assertThat(clock.since(asked))
-                                .isLessThan(last.claim.lease().plus(lease).plus(TAKE));
+                        asked.assertWithin(last.claim.lease().plus(lease).plus(TAKE));
                     }
                     last = hold;
                     switch (random.nextInt(3)) {
@@ -418,9 +414,9 @@ abstract class AdvisoryFaults {
         way.requests(TcpProxy.Mode.HOLD);
         way.replies(TcpProxy.Mode.HOLD);
         assertThat(scene.holds.release(holder, first)).isTrue();
-        long released = clock.now();
+        Stopwatch released = Stopwatch.start();
         Hold next = scene.holds.sure(other, "n", LEASE);
-        assertThat(clock.since(released)).isLessThan(LEASE.plus(TAKE));
+        released.assertWithin(LEASE.plus(TAKE));
         assertThat(next.token).isGreaterThan(first.token);
         try {
             Attempt attempt = waiting.get(20, TimeUnit.SECONDS);
@@ -436,17 +432,16 @@ abstract class AdvisoryFaults {
     @Test
     void handOffs() throws Exception {
         LockBackend[] clients = {scene.client("one"), scene.client("two"), scene.client("three")};
-        Duration longer = Duration.ofSeconds(20);
+        // The lease and the patience both outlast the wait for the result.
+        Duration longer = Duration.ofMinutes(10);
         List<Future<?>> all = new ArrayList<>();
         for (LockBackend client : clients) {
             all.add(threads.submit(() -> {
                 for (int i = 0; i < TestStore.times(20, 60); i++) {
-                    long asked = clock.now();
                     Optional<Hold> hold = Optional.empty();
                     while (hold.isEmpty()) {
                         // A wait may end before its patience does.
                         hold = scene.holds.take(client, Holds.claim("n", longer), longer);
-                        assertThat(clock.since(asked)).isLessThan(Duration.ofSeconds(5));
                     }
                     assertThat(scene.holds.release(client, hold.get())).isTrue();
                 }

@@ -21,7 +21,8 @@ import java.util.concurrent.Callable;
  * sees of their advisory locks, over a connection that is none of theirs.
  */
 abstract class AdvisoryScene implements AutoCloseable {
-    static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
+    /** The call timeout of a client whose calls a fault makes time out. */
+    static final Duration SHORT_TIMEOUT = Duration.ofSeconds(2);
 
     final Holds holds = new Holds();
     private final List<TcpProxy> ways = new ArrayList<>();
@@ -75,11 +76,15 @@ abstract class AdvisoryScene implements AutoCloseable {
     }
 
     LockBackend client(String client) {
-        return surely(() -> open(port(), client, CALL_TIMEOUT));
+        return open(port(), client, TestStore.CALL_TIMEOUT);
+    }
+
+    LockBackend hurriedClient(String client) {
+        return surely(() -> open(port(), client, SHORT_TIMEOUT));
     }
 
     LockBackend client(TcpProxy way, String client) {
-        return surely(() -> open(way.port(), client, CALL_TIMEOUT));
+        return surely(() -> open(way.port(), client, SHORT_TIMEOUT));
     }
 
     /** Opened again if a busy machine has not come round to it in the time of a call. */

@@ -12,14 +12,15 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -125,8 +126,9 @@ class ConcurrencyTest {
             long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TestStore.times(1, 6));
             // On a busy machine longer, until there is enough to judge.
             long latest = end + TimeUnit.MINUTES.toNanos(1);
+            AtomicLong seeds = new AtomicLong();
             together(() -> {
-                ThreadLocalRandom random = ThreadLocalRandom.current();
+                SplittableRandom random = new SplittableRandom(seeds.incrementAndGet());
                 while (System.nanoTime() < end || (history.size() <= least && System.nanoTime() < latest)) {
                     LockBackend client = clients.get(random.nextInt(clients.size()));
                     Claim claim = claim("n" + random.nextInt(3), Duration.ofMillis(100 + random.nextInt(60)));

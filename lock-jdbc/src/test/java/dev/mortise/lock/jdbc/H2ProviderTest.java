@@ -14,6 +14,7 @@ import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -280,10 +281,11 @@ class H2ProviderTest {
             Grant grant = granted(far, claim("n"));
             way.requests(TcpProxy.Mode.HOLD);
             Claim late = claim("m");
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             assertThatThrownBy(() -> far.acquire(late, Duration.ZERO)).isInstanceOf(LockStoreException.class);
             assertThatThrownBy(() -> far.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
-            assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(10));
+            // Each of the two calls may take its call timeout.
+            watch.assertWithin(Duration.ofSeconds(4));
             way.heal();
             await().ignoreExceptions().until(() -> {
                 far.release(late);

@@ -14,7 +14,7 @@ final class HikariStore {
     private HikariStore() {}
 
     static Store of(TableStore database) {
-        return new OwnClientStore<>(database, "HikariCP", TestStore.CALL_TIMEOUT, HikariStore::connect);
+        return new OwnClientStore<>(database, "HikariCP", TableStore.CALL_TIMEOUT, HikariStore::connect);
     }
 
     private static LockBackend connect(TableStore store, BackendContext context, Consumer<Runnable> onClose) {

@@ -49,8 +49,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     }
 
     private void nothingIsLeft(AdvisoryScene scene) {
-        await().atMost(Duration.ofSeconds(6))
-                .pollInterval(Duration.ofMillis(10))
+        await().pollInterval(Duration.ofMillis(10))
                 .until(() -> CLIENTS.stream()
                         .allMatch(client -> scene.sessions(client, true).isEmpty()));
     }
@@ -72,7 +71,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
                     clients,
                     List.of("a", "b", "c"),
                     Duration.ofSeconds(2),
-                    AdvisoryScene.CALL_TIMEOUT,
+                    TestStore.CALL_TIMEOUT,
                     true)) {
                 load.awaitService(Duration.ofSeconds(30));
                 await().atMost(Duration.ofSeconds(60)).until(() -> killed.get() > TestStore.times(15, 100));

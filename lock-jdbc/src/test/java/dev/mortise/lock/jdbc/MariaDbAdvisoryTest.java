@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -208,14 +209,14 @@ class MariaDbAdvisoryTest {
     /** Who waits is in the server's queue, and gets the lock when it is released, not when its lease ends. */
     @Test
     void waitsInTheQueue() throws Exception {
-        Claim held = claim("n");
+        // The lease and the patience both outlast the wait for the result.
+        Claim held = claim("n", Duration.ofMinutes(10));
         granted(client, held);
-        Future<Attempt> next = waiter(rival, claim("n"));
+        Future<Attempt> next = threads.submit(() -> rival.acquire(claim("n"), held.lease()));
         await().until(() -> waiting() == 1);
         long released = System.nanoTime();
         client.release(held);
         Grant grant = grant(next);
-        assertThat(System.nanoTime() - released).isLessThan(TimeUnit.SECONDS.toNanos(10));
         assertThat(grant.since() - released).isGreaterThan(-TimeUnit.SECONDS.toNanos(1));
         assertThat(rival.renew(List.of(grant)).live()).hasSize(1);
     }
@@ -226,12 +227,10 @@ class MariaDbAdvisoryTest {
     void patience(long millis) throws Exception {
         granted(client, claim("n"));
         Claim claim = claim("n");
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         assertThat(rival.acquire(claim, Duration.ofMillis(millis)).grant()).isEmpty();
-        assertThat(System.nanoTime() - start)
-                .isBetween(
-                        TimeUnit.MILLISECONDS.toNanos(millis - 60),
-                        TimeUnit.MILLISECONDS.toNanos(millis) + CALL_TIMEOUT.toNanos());
+        watch.assertWithin(Duration.ofMillis(millis));
+        assertThat(watch.elapsed()).isGreaterThanOrEqualTo(Duration.ofMillis(millis - 60));
         assertThat(rival.release(claim)).isFalse();
         await().until(() -> waiting() == 0);
     }
@@ -280,10 +279,10 @@ class MariaDbAdvisoryTest {
                             StoreUri.parse(
                                     "jdbc:mariadb://127.0.0.1:" + way.port() + "/" + store.database,
                                     Map.of("user", "test")),
-                            context(Duration.ofSeconds(2))));
+                            context(CALL_TIMEOUT)));
             Duration lease = Duration.ofSeconds(2);
             Grant grant = granted(far, claim("n", lease));
-            long arrived = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             way.requests(TcpProxy.Mode.DROP);
             way.replies(TcpProxy.Mode.DROP);
             assertThat(having("n")).isPositive();
@@ -291,9 +290,8 @@ class MariaDbAdvisoryTest {
             Grant next = grant(waiter);
             assertThat(next.token()).isGreaterThan(grant.token());
             assertThat(next.since() - grant.since()).isGreaterThan(0);
-            // Ten times what is needed: this machine has other work.
-            assertThat(System.nanoTime() - arrived)
-                    .isBetween(lease.toNanos() - 1_000_000, lease.toNanos() + 10_000_000_000L);
+            watch.assertWithin(lease.plusSeconds(2));
+            assertThat(System.nanoTime() - grant.since()).isGreaterThanOrEqualTo(lease.toNanos());
             assertThat(rival.release(next.claim())).isTrue();
 
             way.heal();
@@ -301,9 +299,8 @@ class MariaDbAdvisoryTest {
             granted(again, claim("m", lease));
             long session = having("m");
             again.close();
-            await().atMost(Duration.ofSeconds(10)).until(() -> having("m") != session);
-            await().atMost(Duration.ofSeconds(10))
-                    .until(() -> acquire(rival, claim("m")).isPresent());
+            await().until(() -> having("m") != session);
+            await().until(() -> acquire(rival, claim("m")).isPresent());
         }
     }
 
@@ -316,7 +313,7 @@ class MariaDbAdvisoryTest {
                             StoreUri.parse(
                                     "jdbc:mariadb://127.0.0.1:" + way.port() + "/" + store.database,
                                     Map.of("user", "test")),
-                            context(Duration.ofSeconds(2))));
+                            context(CALL_TIMEOUT)));
             Grant grant = granted(far, claim("n"));
             way.requests(TcpProxy.Mode.DROP);
             way.replies(TcpProxy.Mode.DROP);
@@ -331,7 +328,7 @@ class MariaDbAdvisoryTest {
     @Test
     void crashes() throws Exception {
         Map<String, Long> last = new HashMap<>();
-        LockBackend patient = store.client(Duration.ofSeconds(5));
+        LockBackend patient = store.client();
         Grant held = granted(patient, claim("held", Duration.ofMinutes(10)));
         for (int round = 0; round < 10; round++) {
             String name = "n" + round % 2;

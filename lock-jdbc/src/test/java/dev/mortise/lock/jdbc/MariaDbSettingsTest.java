@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -76,6 +77,7 @@ class MariaDbSettingsTest {
     /** Every operation does what it should, against a client with the usual settings. */
     private void works(LockBackend client) {
         LockBackend other = store.client();
+        Stopwatch watch = Stopwatch.start();
         Grant grant = granted(client, claim("a\\b'c\"`?"));
         assertThat(acquire(client, claim("a\\b'c\"`?"))).isEmpty();
         assertThat(acquire(other, claim("a\\b'c\"`?"))).isEmpty();
@@ -83,7 +85,7 @@ class MariaDbSettingsTest {
         assertThat(other.release(Claim.of(
                         "A\\b'c\"`?", other.holder("A\\b'c\"`?").orElseThrow().owner(), TestStore.LEASE)))
                 .isTrue();
-        assertThat(other.holder(grant.name()).orElseThrow().rest().toMillis()).isBetween(20_000L, 30_001L);
+        TestStore.assertRestOfLease(other.holder(grant.name()).orElseThrow().rest(), watch);
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
         Grant ended = claim("ended").granted(TestStore.LEASE, 1, 0);
         assertThat(client.renew(List.of(ended)).ended()).hasSize(1);
@@ -135,10 +137,12 @@ class MariaDbSettingsTest {
             TimeZone.setDefault(TimeZone.getTimeZone("Pacific/Chatham"));
             LockBackend client = open("", "table");
             works(client);
+            long sent = System.currentTimeMillis();
             Grant grant = granted(client, claim("n"));
             long until = store.number("SELECT until_ms FROM mortise_lock WHERE name = 'n'");
-            assertThat(until - System.currentTimeMillis()).isBetween(25_000L, 31_000L);
-            assertThat(grant.token() / 1000 - System.currentTimeMillis()).isBetween(-10_000L, 1_000L);
+            long answered = System.currentTimeMillis();
+            assertThat(until - TestStore.LEASE.toMillis()).isBetween(sent, answered + 1);
+            assertThat(grant.token() / 1000).isBetween(sent, answered);
             LockBackend advisory = open("", "advisory");
             assertThat(TestStore.acquire(advisory, claim("n"))).isEmpty();
             granted(advisory, claim("m"));

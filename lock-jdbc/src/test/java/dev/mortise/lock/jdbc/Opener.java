@@ -17,7 +17,7 @@ final class Opener {
             LockBackend client = new JdbcProvider()
                     .open(
                             StoreUri.parse("jdbc:sqlite:" + arguments[0], Map.of()),
-                            BackendContext.of(System::nanoTime, Duration.ofSeconds(3)));
+                            BackendContext.of(System::nanoTime, Duration.ofSeconds(10)));
             try {
                 System.out.println(client.acquire(Claim.of("n", "o~1", Duration.ofSeconds(1)), Duration.ZERO));
             } finally {

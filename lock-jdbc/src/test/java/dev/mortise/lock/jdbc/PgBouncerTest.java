@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -34,7 +35,6 @@ class PgBouncerTest {
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final Stalls clock = new Stalls();
     private Scene scene;
 
     @BeforeAll
@@ -57,7 +57,6 @@ class PgBouncerTest {
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
-        clock.close();
         try {
             scene.sound();
         } finally {
@@ -163,9 +162,9 @@ class PgBouncerTest {
             LockBackend three = Scene.surely(() -> through(bouncer, "three"));
             Hold left = scene.holds.sure(three, "n", LEASE);
             three.close();
-            long closed = clock.now();
+            Stopwatch closed = Stopwatch.start();
             Hold next = scene.holds.sure(two, "n", LEASE);
-            assertThat(clock.since(closed)).isLessThan(LEASE.plusSeconds(5));
+            closed.assertWithin(LEASE.plusSeconds(2));
             assertThat(next.token).isGreaterThan(left.token);
             assertThat(scene.holds.release(two, next)).isTrue();
             // Sessions are used by one after the other, and are never wrong.
@@ -181,7 +180,7 @@ class PgBouncerTest {
             }
         }
         // Ended by the server, if by nobody else.
-        await().atMost(Duration.ofSeconds(10)).until(() -> scene.advisoryLocks() == 0);
+        await().until(() -> scene.advisoryLocks() == 0);
     }
 
     /** The holder is cut off from the bouncer, which does not notice: the server ends the session behind it all the same. */
@@ -199,11 +198,11 @@ class PgBouncerTest {
             Hold first = scene.holds.sure(cut, "n", LEASE);
             way.requests(TcpProxy.Mode.HOLD);
             way.replies(TcpProxy.Mode.HOLD);
-            long gone = clock.now();
+            Stopwatch gone = Stopwatch.start();
             await().pollInterval(Duration.ofMillis(10)).until(() -> scene.advisoryLocks() == 0);
-            assertThat(clock.since(gone)).isLessThan(LEASE.plusSeconds(4));
+            gone.assertWithin(LEASE.plusSeconds(1));
             Hold next = scene.holds.sure(direct, "n", LEASE);
-            assertThat(clock.since(gone)).isLessThan(LEASE.plusSeconds(5));
+            gone.assertWithin(LEASE.plusSeconds(2));
             assertThat(next.token).isGreaterThan(first.token);
         }
     }

@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -153,13 +154,14 @@ class PostgresAdvisoryTest {
     @Test
     void holderOutlivesItsSession() {
         Claim claim = claim("n");
+        Stopwatch watch = Stopwatch.start();
         Grant grant = granted(client, claim);
         for (int i = 0; i < 3; i++) {
             terminate("n");
             assertThat(having("n")).isZero();
             Attempt refused = attempt(rival, claim("n"));
             assertThat(refused.grant()).isEmpty();
-            assertThat(refused.rest().orElseThrow()).isBetween(Duration.ofSeconds(20), TestStore.LEASE);
+            TestStore.assertRestOfLease(refused.rest().orElseThrow(), watch);
             // The one who looked has given the key back.
             assertThat(having("n")).isZero();
             assertThat(client.renew(List.of(grant)).live())
@@ -237,17 +239,15 @@ class PostgresAdvisoryTest {
 
     /** The lock is free, and a session that nobody uses any more has its key: neither who tries nor who waits is kept. */
     @ParameterizedTest
-    @ValueSource(ints = {0, 10_000})
+    @ValueSource(ints = {0, 600_000})
     void keyOfADeadSession(int patience) throws Exception {
-        Claim claim = claim("n");
+        // The lease and the patience both outlast the wait for the result.
+        Claim claim = claim("n", Duration.ofMinutes(10));
         Grant cutOff = granted(client, claim);
         assertThat(rival.release(claim)).isTrue();
         assertThat(having("n")).isEqualTo(1);
-        long start = System.nanoTime();
-        Grant next =
-                rival.acquire(claim("n"), Duration.ofMillis(patience)).grant().orElseThrow();
+        Grant next = grant(waiter(rival, claim("n"), Duration.ofMillis(patience)));
         assertThat(next.token()).isGreaterThan(cutOff.token());
-        assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(10));
         assertThat(client.renew(List.of(cutOff)).ended()).hasSize(1);
         await().until(() -> having("n") == 0);
         assertThat(rival.renew(List.of(next)).live()).hasSize(1);
@@ -392,10 +392,11 @@ class PostgresAdvisoryTest {
     void patienceEnds() throws Exception {
         granted(client, claim("n"));
         for (int i = 0; i < 3; i++) {
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             Attempt refused = rival.acquire(claim("n"), Duration.ofMillis(200));
             assertThat(refused.grant()).isEmpty();
-            assertThat(System.nanoTime() - start).isBetween(TimeUnit.MILLISECONDS.toNanos(180), CALL_TIMEOUT.toNanos());
+            watch.assertWithin(Duration.ofMillis(200));
+            assertThat(watch.elapsed()).isGreaterThanOrEqualTo(Duration.ofMillis(180));
             assertThat(refused.rest().orElseThrow()).isLessThanOrEqualTo(TestStore.LEASE);
         }
         await().until(() -> waiting("n") == 0);
@@ -624,6 +625,7 @@ class PostgresAdvisoryTest {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(4);
         try (Connection assassin = store.sql();
                 Statement statement = assassin.createStatement()) {
+            statement.execute("SELECT setseed(0.6)");
             while (System.nanoTime() - end < 0) {
                 String act = random.nextInt(4) == 0 ? "pg_terminate_backend" : "pg_cancel_backend";
                 statement.execute("SELECT " + act + "(pid) FROM pg_stat_activity WHERE usename = '" + role

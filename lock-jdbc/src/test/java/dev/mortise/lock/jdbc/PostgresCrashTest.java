@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -115,7 +116,7 @@ class PostgresCrashTest {
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void stoppedServer() throws Exception {
-        Duration limit = Duration.ofMillis(700);
+        Duration limit = Duration.ofSeconds(2);
         try (PostgresStore store = new PostgresStore(server)) {
             LockBackend client = store.client(limit);
             LockBackend fresh = store.client(limit);
@@ -135,10 +136,9 @@ class PostgresCrashTest {
                         () -> client.release(grant.claim()),
                         () -> client.adopt(grant, claim("n")),
                         () -> client.holder("n"))) {
-                    long start = System.nanoTime();
+                    Stopwatch watch = Stopwatch.start();
                     assertThatThrownBy(call::call).isInstanceOf(LockStoreException.class);
-                    assertThat(System.nanoTime() - start)
-                            .isLessThan(limit.toNanos() + TimeUnit.MILLISECONDS.toNanos(2_500));
+                    watch.assertWithin(limit);
                 }
             } finally {
                 server.signal("CONT");

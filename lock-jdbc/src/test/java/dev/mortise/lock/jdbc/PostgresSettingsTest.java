@@ -13,6 +13,7 @@ import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -65,10 +66,11 @@ class PostgresSettingsTest {
     /** Every operation does what it should, against a client with the usual settings. */
     private void works(LockBackend client) {
         LockBackend other = store.client();
+        Stopwatch watch = Stopwatch.start();
         Grant grant = granted(client, claim("n"));
         assertThat(acquire(client, claim("n"))).isEmpty();
         assertThat(acquire(other, claim("n"))).isEmpty();
-        assertThat(other.holder("n").orElseThrow().rest()).isBetween(Duration.ofSeconds(20), Duration.ofMillis(30_001));
+        TestStore.assertRestOfLease(other.holder("n").orElseThrow().rest(), watch);
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
         Grant heir = client.adopt(grant, claim("n")).orElseThrow();
         assertThat(client.holder("n").orElseThrow().owner()).isEqualTo(heir.owner());

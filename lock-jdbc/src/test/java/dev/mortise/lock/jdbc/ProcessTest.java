@@ -5,6 +5,7 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -94,13 +95,14 @@ class ProcessTest {
                 }
             }
             // With all of them dead: within the longest lease that they asked for.
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             for (int name = 0; name < NAMES; name++) {
                 Claim claim = claim("n" + name);
                 await().pollInterval(Duration.ofMillis(1))
                         .until(() -> acquire(client, claim).isPresent());
             }
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(10));
+            // The longest lease is 300 ms, and the server may need a second more to end an idle session.
+            watch.assertWithin(Duration.ofMillis(1_300));
             if (kind == TestStore.Kind.SQLITE) {
                 assertThat(store.number("SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'"))
                         .isZero();

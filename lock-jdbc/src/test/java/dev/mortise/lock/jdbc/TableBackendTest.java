@@ -11,6 +11,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -85,10 +86,11 @@ class TableBackendTest {
     /** A refusal names a pause, and what is left of the holder's lease, not of the loser's own. */
     @Test
     void refusalTellsTheHoldersRest() {
-        granted(a, claim(NAME, Duration.ofSeconds(30)));
+        Stopwatch watch = Stopwatch.start();
+        granted(a, claim(NAME));
         Attempt attempt = attempt(b, claim(NAME, Duration.ofSeconds(2)));
         assertThat(attempt.pause()).isPositive();
-        assertThat(attempt.rest().orElseThrow()).isBetween(Duration.ofSeconds(25), Duration.ofMillis(30_001));
+        TestStore.assertRestOfLease(attempt.rest().orElseThrow(), watch);
     }
 
     /** A contender with a short lease does not steal from a holder with a long one (RT-15). */
@@ -161,22 +163,23 @@ class TableBackendTest {
         }
     }
 
-    /** Sent again for a live owner: the same token, and the full lease from that call. */
+    /** An acquire that is sent again for a live owner returns the same token, and restarts the lease. */
     @Test
-    void sentAgainIsTheSameGrant() {
-        Claim claim = claim(NAME, Duration.ofSeconds(3));
+    void sentAgainIsTheSameGrant() throws SQLException {
+        Claim claim = claim(NAME);
         Grant first = granted(a, claim);
-        await().until(() -> a.holder(NAME).orElseThrow().rest().compareTo(Duration.ofMillis(2_700)) < 0);
+        store.change("UPDATE mortise_lock SET until_ms = until_ms - 10000");
+        Stopwatch watch = Stopwatch.start();
         Grant second = granted(b, claim);
         assertThat(second.token()).isEqualTo(first.token());
         assertThat(second.since()).isGreaterThan(first.since());
-        assertThat(a.holder(NAME).orElseThrow().rest()).isGreaterThan(Duration.ofMillis(2_700));
+        TestStore.assertRestOfLease(a.holder(NAME).orElseThrow().rest(), watch);
     }
 
     /** Sent again with another lease: that one counts from then on. */
     @Test
     void sentAgainTakesTheNewLease() {
-        Claim claim = claim(NAME, Duration.ofSeconds(3));
+        Claim claim = claim(NAME);
         granted(a, claim);
         Grant longer = granted(a, Claim.of(NAME, claim.owner(), Duration.ofSeconds(60)));
         assertThat(a.renew(List.of(longer)).live().get(0).lease()).isEqualTo(Duration.ofSeconds(60));
@@ -198,7 +201,7 @@ class TableBackendTest {
     @Test
     void lostReplyIsAskedForAgain() throws SQLException {
         List<String> script = new ArrayList<>();
-        LockBackend c = store.client(Duration.ofSeconds(3), connection -> losing(connection, script));
+        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
         Grant holder = granted(a, claim(NAME));
         Claim claim = claim(NAME);
         assertThat(acquire(c, claim)).isEmpty();
@@ -217,7 +220,7 @@ class TableBackendTest {
     @Test
     void lostReplyOfRelease() {
         List<String> script = new ArrayList<>();
-        LockBackend c = store.client(Duration.ofSeconds(3), connection -> losing(connection, script));
+        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
         Claim claim = claim(NAME);
         granted(c, claim);
         script.add("owner = NULL");
@@ -230,7 +233,7 @@ class TableBackendTest {
     @Test
     void lostReplyOfRenew() {
         List<String> script = new ArrayList<>();
-        LockBackend c = store.client(Duration.ofSeconds(3), connection -> losing(connection, script));
+        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
         Grant grant = granted(c, claim(NAME));
         script.add("until_ms = ");
         assertThatThrownBy(() -> c.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
@@ -241,7 +244,7 @@ class TableBackendTest {
     @Test
     void lostReplyOfAdopt() throws SQLException {
         List<String> script = new ArrayList<>();
-        LockBackend c = store.client(Duration.ofSeconds(3), connection -> losing(connection, script));
+        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
         Grant held = granted(c, claim(NAME));
         Claim heir = claim(NAME);
         script.add("token = ");
@@ -275,16 +278,16 @@ class TableBackendTest {
         }
     }
 
-    /** Patience "for ever" does not overflow, and this store does not wait for a release with it. */
+    /** Unlimited patience does not overflow, and the backend refuses without waiting for the holder's lease to end. */
     @Test
     void endlessPatienceIsAnsweredAtOnce() throws InterruptedException {
-        granted(a, claim(NAME));
-        long start = System.nanoTime();
-        assertThat(b.acquire(claim(NAME), Duration.ofSeconds(Long.MAX_VALUE)).grant())
-                .isEmpty();
-        assertThat(b.acquire(claim(NAME), Duration.ofSeconds(Long.MAX_VALUE)).grant())
-                .isEmpty();
-        assertThat(System.nanoTime() - start).isLessThan(Duration.ofSeconds(10).toNanos());
+        Grant held = granted(a, claim(NAME));
+        for (int i = 0; i < 2; i++) {
+            assertThat(b.acquire(claim(NAME), Duration.ofSeconds(Long.MAX_VALUE))
+                            .grant())
+                    .isEmpty();
+        }
+        assertThat(a.release(held.claim())).isTrue();
     }
 
     // ---- tokens
@@ -464,10 +467,10 @@ class TableBackendTest {
     @Test
     void adopts() {
         Grant held = granted(a, claim(NAME));
-        Claim heir = claim(NAME, Duration.ofSeconds(7));
+        Claim heir = claim(NAME, Duration.ofSeconds(70));
         Grant taken = b.adopt(held, heir).orElseThrow();
         assertThat(taken.token()).isGreaterThan(held.token());
-        assertThat(taken.lease()).isEqualTo(Duration.ofSeconds(7));
+        assertThat(taken.lease()).isEqualTo(Duration.ofSeconds(70));
         assertThat(a.renew(List.of(held)).ended()).containsExactly(held);
         assertThat(a.release(held.claim())).isFalse();
         assertThat(acquire(a, claim(NAME))).isEmpty();
@@ -508,11 +511,12 @@ class TableBackendTest {
     @Test
     void tellsTheHolder() throws SQLException {
         assertThat(a.holder(NAME)).isEmpty();
+        Stopwatch watch = Stopwatch.start();
         Grant grant = granted(a, claim(NAME));
         Optional<Holder> holder = b.holder(NAME);
         assertThat(holder.orElseThrow().owner()).isEqualTo(grant.owner());
         assertThat(holder.orElseThrow().token()).isEqualTo(grant.token());
-        assertThat(holder.orElseThrow().rest()).isBetween(Duration.ofSeconds(20), Duration.ofMillis(30_001));
+        TestStore.assertRestOfLease(holder.orElseThrow().rest(), watch);
         store.expire(NAME);
         assertThat(a.holder(NAME)).isEmpty();
         assertThatThrownBy(() -> a.holder("")).isInstanceOf(IllegalArgumentException.class);

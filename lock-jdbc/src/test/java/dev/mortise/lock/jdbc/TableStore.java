@@ -31,6 +31,9 @@ import java.util.stream.Stream;
  * that take as long, lose their answers, or wait, as it says.
  */
 final class TableStore implements Store, Faults {
+    /** Short, because the kit's faults make calls wait for the whole timeout. */
+    static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+
     private final String title;
     private final Optional<ClockShim> shim;
     private final Optional<DatabaseServer> server;
@@ -104,7 +107,7 @@ final class TableStore implements Store, Faults {
 
     @Override
     public LockBackend connect() {
-        return connect(TestStore.CALL_TIMEOUT);
+        return connect(CALL_TIMEOUT);
     }
 
     @Override

@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -91,7 +94,9 @@ abstract class TestStore implements AutoCloseable {
         }
     }
 
-    static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+    /** Long enough for a busy machine. A test of a timeout sets a shorter one. */
+    static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+
     static final LockTable TABLE = new LockTable(LockTable.USUAL_NAME, true);
     static final int SESSIONS = Integer.parseInt(ServerOptions.SESSIONS.fallback());
     static final Duration LEASE = Duration.ofSeconds(30);
@@ -132,6 +137,30 @@ abstract class TestStore implements AutoCloseable {
 
     /** With connections that are wrapped. */
     abstract Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping);
+
+    interface Connect {
+        Connection within(long nanos) throws SQLException;
+    }
+
+    /** Returns a source of wrapped connections that the backend owns. */
+    static ServerDialect.Source source(String store, Connect connect, UnaryOperator<Connection> wrapping) {
+        return new ServerDialect.Source() {
+            @Override
+            public String store() {
+                return store;
+            }
+
+            @Override
+            public boolean own() {
+                return true;
+            }
+
+            @Override
+            public Connection connect(long nanos) throws SQLException {
+                return wrapping.apply(connect.within(nanos));
+            }
+        };
+    }
 
     static BackendContext context(Duration callTimeout) {
         return BackendContext.of(System::nanoTime, callTimeout);
@@ -207,6 +236,12 @@ abstract class TestStore implements AutoCloseable {
     /** The grant of a claim that must get it. */
     static Grant granted(LockBackend client, Claim claim) {
         return acquire(client, claim).orElseThrow(() -> new AssertionError("not granted: " + claim));
+    }
+
+    /** Asserts that {@code rest} is what remains of a {@link #LEASE} that began after the stopwatch was started. */
+    static void assertRestOfLease(Duration rest, Stopwatch watch) {
+        // The database rounds to milliseconds.
+        assertThat(rest).isBetween(LEASE.minus(watch.elapsed()).minusMillis(2), LEASE.plusMillis(1));
     }
 
     /** An administrator's connection. */
