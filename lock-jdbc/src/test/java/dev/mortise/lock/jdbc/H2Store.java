@@ -93,24 +93,6 @@ final class H2Store extends TestStore {
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         H2Provider.Url own = new H2Provider.Url(uri(), callTimeout);
-        return new H2Dialect(
-                new ServerDialect.Source() {
-                    @Override
-                    public String store() {
-                        return own.store();
-                    }
-
-                    @Override
-                    public boolean own() {
-                        return true;
-                    }
-
-                    @Override
-                    public Connection connect(long nanos) throws SQLException {
-                        return wrapping.apply(own.connect(nanos));
-                    }
-                },
-                null,
-                TABLE);
+        return new H2Dialect(source(own.store(), own::connect, wrapping), null, TABLE);
     }
 }

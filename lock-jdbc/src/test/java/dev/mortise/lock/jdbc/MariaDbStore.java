@@ -3,27 +3,19 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.StoreUri;
 import java.sql.Connection;
-import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
 /** A database of its own in a MariaDB or MySQL server. */
-final class MariaDbStore extends TestStore {
+final class MariaDbStore extends ServerStore {
     private static final AtomicInteger DATABASES = new AtomicInteger();
     private static final AtomicInteger USERS = new AtomicInteger();
 
     final MariaDbServer server;
     final String database;
-    private final String strategy;
-
-    /** Where clients go. */
-    private final int port;
 
     MariaDbStore() {
         this(MariaDbServer.shared(), "table");
@@ -35,9 +27,8 @@ final class MariaDbStore extends TestStore {
 
     /** With another way to the server for clients: the port of a proxy. */
     MariaDbStore(MariaDbServer server, int port, String strategy) {
+        super(port, strategy);
         this.server = server;
-        this.port = port;
-        this.strategy = strategy;
         database = "d" + DATABASES.incrementAndGet();
         server.sql("CREATE DATABASE " + database);
     }
@@ -48,18 +39,8 @@ final class MariaDbStore extends TestStore {
     }
 
     @Override
-    StoreUri uri() {
-        return uri(Map.of("user", "test"));
-    }
-
-    private String url() {
+    String url() {
         return server.scheme() + "://127.0.0.1:" + port + "/" + database;
-    }
-
-    StoreUri uri(Map<String, String> more) {
-        Map<String, String> options = new TreeMap<>(Map.of("strategy", strategy));
-        options.putAll(more);
-        return StoreUri.parse(url(), options);
     }
 
     /** A user with these rights on the table; its password is its name. */
@@ -70,14 +51,6 @@ final class MariaDbStore extends TestStore {
             server.sql("GRANT " + rights + " ON " + database + ".mortise_lock TO " + user + "@'%'");
         }
         return user;
-    }
-
-    StoreUri uri(String user) {
-        return uri(Map.of("user", user, "password", user));
-    }
-
-    LockBackend client(String user, Duration callTimeout) {
-        return opened(provider().open(uri(user), context(callTimeout)));
     }
 
     @Override
@@ -113,11 +86,6 @@ final class MariaDbStore extends TestStore {
     }
 
     @Override
-    LockBackend open(BackendContext context, UnaryOperator<Connection> wrapping) {
-        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, SESSIONS, wrapping);
-    }
-
-    /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         ServerDialect.Source source = source(context.callTimeout(), wrapping);
         AdvisoryDialect dialect =
@@ -128,21 +96,6 @@ final class MariaDbStore extends TestStore {
     /** Connections of our own, wrapped. */
     ServerDialect.Source source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         MariaDbUrl url = new MariaDbUrl(uri(), callTimeout, strategy.equals("advisory"));
-        return new ServerDialect.Source() {
-            @Override
-            public String store() {
-                return url.store();
-            }
-
-            @Override
-            public boolean own() {
-                return true;
-            }
-
-            @Override
-            public Connection connect(long nanos) throws SQLException {
-                return wrapping.apply(url.connect(nanos));
-            }
-        };
+        return source(url.store(), url::connect, wrapping);
     }
 }

@@ -3,27 +3,19 @@ package dev.mortise.lock.jdbc;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.StoreUri;
 import java.sql.Connection;
-import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
 /** A schema of its own in a PostgreSQL server. */
-final class PostgresStore extends TestStore {
+final class PostgresStore extends ServerStore {
     private static final AtomicInteger SCHEMAS = new AtomicInteger();
     private static final AtomicInteger ROLES = new AtomicInteger();
 
     final PostgresServer server;
     final String schema;
-    private final String strategy;
-
-    /** Where clients go. */
-    private final int port;
 
     PostgresStore() {
         this(PostgresServer.shared());
@@ -39,9 +31,8 @@ final class PostgresStore extends TestStore {
 
     /** With another way to the server for clients: the port of a proxy. */
     PostgresStore(PostgresServer server, int port, String strategy) {
+        super(port, strategy);
         this.server = server;
-        this.port = port;
-        this.strategy = strategy;
         schema = "s" + SCHEMAS.incrementAndGet();
         server.sql("CREATE SCHEMA " + schema);
     }
@@ -52,18 +43,8 @@ final class PostgresStore extends TestStore {
     }
 
     @Override
-    StoreUri uri() {
-        return uri(Map.of("user", "test"));
-    }
-
-    private String url() {
+    String url() {
         return "jdbc:postgresql://127.0.0.1:" + port + "/postgres";
-    }
-
-    StoreUri uri(Map<String, String> more) {
-        Map<String, String> options = new TreeMap<>(Map.of("strategy", strategy, "schema", schema));
-        options.putAll(more);
-        return StoreUri.parse(url(), options);
     }
 
     /** A role that may use the schema, with these settings of its own; its password is its name. */
@@ -76,14 +57,6 @@ final class PostgresStore extends TestStore {
             server.sql("ALTER ROLE " + role + " SET " + setting);
         }
         return role;
-    }
-
-    StoreUri uri(String role) {
-        return uri(Map.of("user", role, "password", role));
-    }
-
-    LockBackend client(String role, Duration callTimeout) {
-        return opened(provider().open(uri(role), context(callTimeout)));
     }
 
     @Override
@@ -116,11 +89,6 @@ final class PostgresStore extends TestStore {
     }
 
     @Override
-    LockBackend open(BackendContext context, UnaryOperator<Connection> wrapping) {
-        return strategy.equals("table") ? super.open(context, wrapping) : advisory(context, SESSIONS, wrapping);
-    }
-
-    /** With so many sessions for claims. */
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         return opened(AdvisoryBackend.open(
                 new PostgresAdvisory(source(context.callTimeout(), wrapping), schema, TABLE, context.callTimeout()),
@@ -131,21 +99,6 @@ final class PostgresStore extends TestStore {
     /** Connections of our own, wrapped. */
     ServerDialect.Source source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         PostgresUrl url = new PostgresUrl(uri(), callTimeout);
-        return new ServerDialect.Source() {
-            @Override
-            public String store() {
-                return url.store();
-            }
-
-            @Override
-            public boolean own() {
-                return true;
-            }
-
-            @Override
-            public Connection connect(long nanos) throws SQLException {
-                return wrapping.apply(url.connect(nanos));
-            }
-        };
+        return source(url.store(), url::connect, wrapping);
     }
 }
