@@ -18,7 +18,6 @@ import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -104,23 +103,6 @@ class JdbcFenceTest {
         }
     }
 
-    /** The same token passes any number of times; a newer one passes; resources are apart, odd names too. */
-    @Test
-    void passes() throws SQLException {
-        try (Connection c = begin()) {
-            for (String resource : List.of("a", "A", "a ", "a\0", "\ud83d\ude00", "%20")) {
-                fence.check(c, resource, 5);
-                fence.check(c, resource, 5);
-                fence.check(c, resource, 6);
-                assertThatThrownBy(() -> fence.check(c, resource, 5)).isInstanceOf(StaleTokenException.class);
-            }
-            fence.check(c, "b", 1);
-            fence.check(c, "b", Long.MAX_VALUE);
-            assertThatThrownBy(() -> fence.check(c, "b", Long.MAX_VALUE - 1)).isInstanceOf(StaleTokenException.class);
-            c.commit();
-        }
-    }
-
     /** A rolled back transaction leaves no trace, not even the table that it made. */
     @Test
     void rollbackLeavesNoTrace() throws SQLException {
@@ -133,68 +115,6 @@ class JdbcFenceTest {
             c.rollback();
             fence.check(c, "account", 4);
             c.commit();
-        }
-    }
-
-    /** From the check on, a newer holder waits for the end of the transaction that has passed. */
-    @Test
-    void noOvertaking() throws Exception {
-        try (Connection old = begin();
-                Connection now = begin()) {
-            fence.check(old, "account", 1);
-            try (Statement s = now.createStatement()) {
-                s.execute("PRAGMA busy_timeout = 10000");
-            }
-            Future<Long> newer = threads.submit(() -> {
-                fence.check(now, "account", 2);
-                long seen = cents(now);
-                now.commit();
-                return seen;
-            });
-            long start = System.nanoTime();
-            await().until(() -> System.nanoTime() - start > 100_000_000);
-            assertThat(newer).isNotDone();
-            write(old, 7);
-            old.commit();
-            assertThat(newer.get(10, TimeUnit.SECONDS)).isEqualTo(7);
-            assertThatThrownBy(() -> fence.check(old, "account", 1)).isInstanceOf(StaleTokenException.class);
-        }
-    }
-
-    /** Many transactions at once, each with a token of its own: what was committed is in the order of the tokens. */
-    @Test
-    void races() throws Exception {
-        List<Long> committed = Collections.synchronizedList(new ArrayList<>());
-        List<Future<?>> all = new ArrayList<>();
-        for (int t = 0; t < 4; t++) {
-            int thread = t;
-            all.add(threads.submit(() -> {
-                for (long i = 1; i <= 50; i++) {
-                    long token = i * 4 + thread;
-                    try (Connection c = begin()) {
-                        try (Statement s = c.createStatement()) {
-                            s.execute("PRAGMA busy_timeout = 20000");
-                        }
-                        try {
-                            fence.check(c, "account", token);
-                            write(c, token);
-                            // Under the write lock, which the commit gives up.
-                            committed.add(token);
-                            c.commit();
-                        } catch (StaleTokenException e) {
-                            c.rollback();
-                        }
-                    }
-                }
-                return null;
-            }));
-        }
-        for (Future<?> each : all) {
-            each.get(60, TimeUnit.SECONDS);
-        }
-        assertThat(committed).isNotEmpty().isSorted();
-        try (Connection c = begin()) {
-            assertThat(cents(c)).isEqualTo(committed.get(committed.size() - 1));
         }
     }
 

@@ -13,27 +13,34 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
-import java.util.Set;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
-/** The fence in MariaDB, MySQL and H2, under each isolation that the caller's transaction may have. */
+/** The fence in every database, under each isolation level that the caller's transaction may have. */
 @ParameterizedClass
 @MethodSource("kinds")
-class ServersFenceTest {
+class FenceIsolationTest {
     static Stream<TestStore.Kind> kinds() {
-        return TestStore.Kind.matching("MARIADB|MYSQL|H2");
+        return TestStore.Kind.matching("(?!.*ADVISORY).*");
+    }
+
+    static IntStream isolations() {
+        return IntStream.of(
+                Connection.TRANSACTION_READ_COMMITTED,
+                Connection.TRANSACTION_REPEATABLE_READ,
+                Connection.TRANSACTION_SERIALIZABLE);
     }
 
     @Parameter
@@ -44,9 +51,16 @@ class ServersFenceTest {
     private TestStore store;
 
     @BeforeEach
-    void open() throws SQLException {
-        store = kind.open(Path.of(""));
-        store.change(Dialect.ddl(kind.name().toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
+    void open(@TempDir Path folder) throws SQLException {
+        store = kind.open(folder);
+        if (kind == TestStore.Kind.SQLITE) {
+            // The fence creates its own table in SQLite.
+            try (Statement s = store.sql().createStatement()) {
+                s.execute("PRAGMA journal_mode = WAL");
+            }
+        } else {
+            store.change(Dialect.ddl(kind.name().toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
+        }
         store.change("CREATE TABLE account (cents bigint NOT NULL)");
         store.change("INSERT INTO account VALUES (0)");
     }
@@ -59,6 +73,11 @@ class ServersFenceTest {
 
     private Connection begin(int isolation) throws SQLException {
         Connection connection = store.sql();
+        if (kind == TestStore.Kind.SQLITE) {
+            try (Statement s = connection.createStatement()) {
+                s.execute("PRAGMA busy_timeout = 20000");
+            }
+        }
         connection.setTransactionIsolation(isolation);
         connection.setAutoCommit(false);
         return connection;
@@ -72,19 +91,30 @@ class ServersFenceTest {
         }
     }
 
-    /** Conflicts that end in a rollback, after which the transaction is run again. */
-    private static void assertConflict(SQLException e) {
-        assertThat(Set.of(1213, 1205, 1020, 40001, 50200, 90131)).contains(e.getErrorCode());
+    /** Asserts that the error is a conflict, after which the application must run its transaction again. */
+    private void assertConflict(SQLException e) {
+        switch (kind) {
+            case SQLITE -> throw new AssertionError("SQLite has one writer, and therefore no conflicts", e);
+            case POSTGRESQL -> assertThat(e.getSQLState()).isEqualTo("40001");
+            default -> assertThat(e.getErrorCode()).isIn(1213, 1205, 1020, 40001, 50200, 90131);
+        }
+    }
+
+    /** Returns once a check that has just been submitted is blocked, as far as the database shows that. */
+    private void awaitBlockedCheck() {
+        if (kind == TestStore.Kind.POSTGRESQL) {
+            await().until(() -> store.number("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+                            + " AND query LIKE '%mortise_fence%'")
+                    > 0);
+        } else {
+            long start = System.nanoTime();
+            await().until(() -> System.nanoTime() - start > 300_000_000L);
+        }
     }
 
     /** The same or a newer token passes, an older does not, and that counts if the transaction commits. */
     @ParameterizedTest
-    @ValueSource(
-            ints = {
-                Connection.TRANSACTION_READ_COMMITTED,
-                Connection.TRANSACTION_REPEATABLE_READ,
-                Connection.TRANSACTION_SERIALIZABLE
-            })
+    @MethodSource("isolations")
     void passes(int isolation) throws SQLException {
         try (Connection c = begin(isolation)) {
             for (String resource : List.of("a", "A", "a ", "a\0", "\ud83d\ude00", "%20", "a\\", "a'")) {
@@ -96,8 +126,10 @@ class ServersFenceTest {
                                 StaleTokenException.class,
                                 e -> assertThat(e.newest()).isEqualTo(6));
             }
+            fence.check(c, "b", 1);
             c.commit();
             fence.check(c, "a", Long.MAX_VALUE);
+            assertThatThrownBy(() -> fence.check(c, "a", Long.MAX_VALUE - 1)).isInstanceOf(StaleTokenException.class);
             c.rollback();
             fence.check(c, "a", 7);
             assertThat(c.getAutoCommit()).isFalse();
@@ -107,7 +139,7 @@ class ServersFenceTest {
 
     /** From the check on, a newer holder waits, and then sees what the older one wrote; the older one comes no more. */
     @ParameterizedTest
-    @ValueSource(ints = {Connection.TRANSACTION_READ_COMMITTED, Connection.TRANSACTION_REPEATABLE_READ})
+    @MethodSource("isolations")
     void noOvertaking(int isolation) throws Exception {
         try (Connection first = begin(Connection.TRANSACTION_READ_COMMITTED)) {
             fence.check(first, "account", 1);
@@ -116,15 +148,15 @@ class ServersFenceTest {
         try (Connection old = begin(isolation);
                 Connection now = begin(isolation)) {
             fence.check(old, "account", 1);
-            try (Statement s = old.createStatement()) {
-                s.executeUpdate("UPDATE account SET cents = 7");
-            }
             Future<Long> newer = threads.submit(() -> {
-                while (true) {
+                for (int tries = 1; ; tries++) {
                     try {
                         fence.check(now, "account", 2);
                         long seen = cents(now);
                         now.commit();
+                        if (kind == TestStore.Kind.POSTGRESQL) {
+                            assertThat(tries).isEqualTo(isolation == Connection.TRANSACTION_READ_COMMITTED ? 1 : 2);
+                        }
                         return seen;
                     } catch (SQLException e) {
                         assertConflict(e);
@@ -132,9 +164,11 @@ class ServersFenceTest {
                     }
                 }
             });
-            long start = System.nanoTime();
-            await().until(() -> System.nanoTime() - start > 300_000_000L);
+            awaitBlockedCheck();
             assertThat(newer).isNotDone();
+            try (Statement s = old.createStatement()) {
+                s.executeUpdate("UPDATE account SET cents = 7");
+            }
             old.commit();
             assertThat(newer.get(20, TimeUnit.SECONDS)).isEqualTo(7);
             assertThatThrownBy(() -> fence.check(old, "account", 1)).isInstanceOf(StaleTokenException.class);
@@ -144,7 +178,7 @@ class ServersFenceTest {
 
     /** Many transactions at once, also on a resource without a row: what is committed is in the order of the tokens. */
     @ParameterizedTest
-    @ValueSource(ints = {Connection.TRANSACTION_READ_COMMITTED, Connection.TRANSACTION_REPEATABLE_READ})
+    @MethodSource("isolations")
     void races(int isolation) throws Exception {
         List<Long> committed = Collections.synchronizedList(new ArrayList<>());
         List<Future<?>> all = new ArrayList<>();
@@ -152,7 +186,7 @@ class ServersFenceTest {
             int thread = t;
             all.add(threads.submit(() -> {
                 try (Connection c = begin(isolation)) {
-                    for (long i = 1; i <= 30; i++) {
+                    for (long i = 1; i <= 40; i++) {
                         long token = i * 4 + thread;
                         try {
                             fence.check(c, "account", token);
@@ -183,6 +217,10 @@ class ServersFenceTest {
     /** Without the table the check fails, never passes, and does not make it, which would commit. */
     @Test
     void withoutTheTable() throws SQLException {
+        if (kind == TestStore.Kind.SQLITE) {
+            // JdbcFenceTest checks that the fence creates the table there.
+            return;
+        }
         store.change("DROP TABLE mortise_fence");
         try (Connection c = begin(Connection.TRANSACTION_READ_COMMITTED);
                 Statement s = c.createStatement()) {
