@@ -10,7 +10,6 @@ import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.Certificates;
-import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
@@ -19,13 +18,8 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreEvent;
-import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.io.PrintWriter;
-import java.io.StringWriter;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -34,23 +28,19 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.ServiceLoader;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** URLs, options, rights and servers of MariaDB: what works, and what is refused with what to do. */
-class MariaDbProviderTest {
+class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     @TempDir
     static Path folder;
 
@@ -59,7 +49,19 @@ class MariaDbProviderTest {
     /** With a binary log and TLS; its settings are changed by single tests, and set back. */
     private static MariaDbServer server;
 
-    private MariaDbStore store;
+    MariaDbProviderTest() {
+        super(new MariaDbStore(server, "table"));
+    }
+
+    @Override
+    String missingPasswordMessage() {
+        return "does not accept this user";
+    }
+
+    @Override
+    String createUser() {
+        return store.user("SELECT, INSERT, UPDATE, CREATE");
+    }
 
     @BeforeAll
     static void start() throws IOException {
@@ -82,26 +84,6 @@ class MariaDbProviderTest {
     @AfterAll
     static void end() {
         server.close();
-    }
-
-    @BeforeEach
-    void open() {
-        store = new MariaDbStore(server, "table");
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
-    }
-
-    private static LockBackend open(String url, Map<String, String> options) {
-        return new MariaDbProvider().open(StoreUri.parse(url, options), context(CALL_TIMEOUT));
-    }
-
-    private static String all(Throwable e) {
-        StringWriter out = new StringWriter();
-        e.printStackTrace(new PrintWriter(out));
-        return out.toString();
     }
 
     /** Found as a service, with its options; advisory is the default, and both promise what they declare. */
@@ -136,43 +118,6 @@ class MariaDbProviderTest {
                 .hasMessageContaining("sessions");
     }
 
-    /** The whole way: URI, options, engine. */
-    @ParameterizedTest
-    @ValueSource(strings = {"table", "advisory"})
-    void connects(String strategy) throws Exception {
-        server.sql("GRANT CREATE ON " + store.database + ".* TO test@'%'");
-        try (LockClient locks =
-                LockClient.connect(server.url(store.database), Map.of("strategy", strategy, "user", "test"))) {
-            assertThat(locks.lock("n").tryRun(lease -> {
-                        assertThat(lease.token()).isPositive();
-                        assertThat(locks.holder("n")).isPresent();
-                    }))
-                    .isTrue();
-            assertThat(locks.holder("n")).isEmpty();
-        }
-    }
-
-    /** A wrong password, an unknown user, none at all: one message, with neither in it nor in its causes. */
-    @Test
-    void wrongPassword() {
-        String user = store.user("");
-        for (Map<String, String> options : List.of(
-                Map.of("user", user, "password", "s3cret"),
-                Map.of("user", "mallory", "password", "s3cret"),
-                Map.of("user", user))) {
-            assertThatThrownBy(() -> new MariaDbProvider().open(store.uri(options), context(CALL_TIMEOUT)))
-                    .isInstanceOfSatisfying(
-                            LockStoreException.class,
-                            e -> assertThat(e.mayHaveTakenEffect()).isFalse())
-                    .hasMessageContaining("does not accept this user")
-                    .hasMessageContaining("password-file")
-                    .satisfies(e -> assertThat(all(e))
-                            .doesNotContain("s3cret")
-                            .doesNotContain("mallory")
-                            .doesNotContain("'" + user + "'"));
-        }
-    }
-
     /** A URL that cannot be used is not shown: there may be a password in it. */
     @ParameterizedTest
     @ValueSource(
@@ -189,7 +134,7 @@ class MariaDbProviderTest {
     void badUrls(String url) {
         assertThatThrownBy(() -> open(url, Map.of("password", "s3cret2")))
                 .isInstanceOf(IllegalArgumentException.class)
-                .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
+                .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
     }
 
     /** Nobody listens; no such database; a host that cannot be read; nor is the password shown by any of these. */
@@ -201,30 +146,14 @@ class MariaDbProviderTest {
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("127.0.0.1:" + port)
                 .hasMessageContaining("check that the server runs")
-                .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
+                .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
         assertThatThrownBy(() -> open("jdbc:mariadb://127.0.0.1:port/db", options))
                 .isInstanceOf(IllegalArgumentException.class)
-                .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
+                .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
         assertThatThrownBy(() -> open(server.url("nosuchdb"), Map.of("user", "test")))
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("nosuchdb")
                 .hasMessageContaining("create that database");
-    }
-
-    /** Who accepts connections and says nothing does not hang the call. */
-    @Test
-    void silentServer() throws IOException {
-        try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
-            long start = System.nanoTime();
-            assertThatThrownBy(() -> new MariaDbProvider()
-                            .open(
-                                    StoreUri.parse(
-                                            "jdbc:mariadb://127.0.0.1:" + silent.getLocalPort() + "/db",
-                                            Map.of("strategy", "table", "user", "u")),
-                                    context(Duration.ofMillis(400))))
-                    .isInstanceOf(LockStoreException.class);
-            assertThat(System.nanoTime() - start).isLessThan(TimeUnit.MILLISECONDS.toNanos(5_400));
-        }
     }
 
     /** The odd name of a database is quoted, and cannot break out of a statement. */
@@ -284,24 +213,6 @@ class MariaDbProviderTest {
                             LockStoreException.class,
                             e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                     .hasMessageContaining("GRANT");
-        }
-    }
-
-    /** A table of this name with other columns is refused; so is one that is dropped in use. */
-    @Test
-    void otherTables() {
-        server.sql("CREATE TABLE " + store.database + ".mortise_lock (name varchar(9) PRIMARY KEY, until datetime)");
-        assertThatThrownBy(() -> store.client())
-                .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("format 1");
-        server.sql("DROP TABLE " + store.database + ".mortise_lock");
-        LockBackend client = store.client();
-        granted(client, claim("n"));
-        server.sql("DROP TABLE " + store.database + ".mortise_lock");
-        for (int i = 0; i < 3; i++) {
-            assertThatThrownBy(() -> granted(client, claim("n")))
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("dropped");
         }
     }
 
@@ -414,7 +325,7 @@ class MariaDbProviderTest {
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("does not accept this user")
                         .hasMessageContaining("sslMode=verify-full")
-                        .satisfies(e -> assertThat(all(e)).doesNotContain("only-for-tests"));
+                        .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("only-for-tests"));
             }
             // A server of another authority, or of another name, is not spoken to.
             for (String options : List.of(
@@ -422,7 +333,7 @@ class MariaDbProviderTest {
                 assertThatThrownBy(() -> open(server.url(own.database) + options, login))
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("certificate")
-                        .satisfies(e -> assertThat(all(e)).doesNotContain("only-for-tests"));
+                        .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("only-for-tests"));
             }
         }
     }

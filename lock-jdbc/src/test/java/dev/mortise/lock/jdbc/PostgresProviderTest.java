@@ -7,54 +7,36 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreEvent;
-import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;
-import java.io.PrintWriter;
-import java.io.StringWriter;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.ServiceLoader;
-import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What can be wrong with a URL, a server or a role: one clear message each, without a secret. */
-class PostgresProviderTest {
-    private PostgresStore store;
-
-    @BeforeEach
-    void open() {
-        store = new PostgresStore();
+class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
+    PostgresProviderTest() {
+        super(new PostgresStore());
     }
 
-    @AfterEach
-    void close() throws Exception {
-        store.close();
+    @Override
+    String missingPasswordMessage() {
+        return "requires a password";
     }
 
-    private static LockBackend open(String uri, Map<String, String> options) {
-        return new PostgresProvider().open(StoreUri.parse(uri, options), context(CALL_TIMEOUT));
-    }
-
-    private static String all(Throwable e) {
-        StringWriter out = new StringWriter();
-        e.printStackTrace(new PrintWriter(out));
-        return out.toString();
+    @Override
+    String createUser() {
+        return store.role(true);
     }
 
     @Test
@@ -104,44 +86,6 @@ class PostgresProviderTest {
                 .hasMessageContaining("sessions");
     }
 
-    /** The whole way: URI, options, engine. */
-    @ParameterizedTest
-    @ValueSource(strings = {"table", "advisory"})
-    void connects(String strategy) throws Exception {
-        String role = store.role(true);
-        try (LockClient locks = LockClient.connect(
-                store.server.url(),
-                Map.of("strategy", strategy, "schema", store.schema, "user", role, "password", role))) {
-            assertThat(locks.lock("n").tryRun(lease -> {
-                        assertThat(lease.token()).isPositive();
-                        assertThat(locks.holder("n")).isPresent();
-                    }))
-                    .isTrue();
-            assertThat(locks.holder("n")).isEmpty();
-        }
-    }
-
-    /** A wrong password, an unknown user, none at all: one message, with neither in it nor in its causes. */
-    @Test
-    void wrongPassword() {
-        String role = store.role(true);
-        for (Map<String, String> options : List.of(
-                Map.of("user", role, "password", "s3cret"),
-                Map.of("user", "mallory", "password", "s3cret"),
-                Map.of("user", role))) {
-            assertThatThrownBy(() -> new PostgresProvider().open(store.uri(options), context(CALL_TIMEOUT)))
-                    .isInstanceOfSatisfying(
-                            LockStoreException.class,
-                            e -> assertThat(e.mayHaveTakenEffect()).isFalse())
-                    .hasMessageContaining("user")
-                    .hasMessageContaining("password-file")
-                    .satisfies(e -> assertThat(all(e))
-                            .doesNotContain("s3cret")
-                            .doesNotContain("mallory")
-                            .doesNotContain("\"" + role + "\""));
-        }
-    }
-
     /** A URL that cannot be read is not shown: there may be a password in it. */
     @ParameterizedTest
     @ValueSource(
@@ -156,7 +100,7 @@ class PostgresProviderTest {
     void badUrls(String url) {
         assertThatThrownBy(() -> open(url, Map.of("strategy", "table", "password", "s3cret2")))
                 .isInstanceOf(IllegalArgumentException.class)
-                .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
+                .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
     }
 
     /** Nobody listens, no such database, no such schema. */
@@ -179,24 +123,6 @@ class PostgresProviderTest {
         assertThatThrownBy(() -> open(store.server.url(), Map.of("strategy", "table", "user", "test", "schema", "")))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("schema");
-    }
-
-    /** Who accepts connections and says nothing does not hang the call. */
-    @Test
-    void silentServer() throws IOException {
-        try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
-            long start = System.nanoTime();
-            assertThatThrownBy(() -> new PostgresProvider()
-                            .open(
-                                    StoreUri.parse(
-                                            "jdbc:postgresql://127.0.0.1:" + silent.getLocalPort() + "/db",
-                                            Map.of("strategy", "table", "user", "u")),
-                                    context(Duration.ofMillis(400))))
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("did not answer within");
-            assertThat(System.nanoTime() - start)
-                    .isBetween(TimeUnit.MILLISECONDS.toNanos(390), TimeUnit.MILLISECONDS.toNanos(5_400));
-        }
     }
 
     /** The odd name of a schema is quoted, and cannot break out of a statement. */
@@ -241,24 +167,6 @@ class PostgresProviderTest {
                         LockStoreException.class,
                         e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                 .hasMessageContaining("GRANT");
-    }
-
-    /** A table of this name with other columns is refused; so is one that is dropped in use, for new connections too. */
-    @Test
-    void otherTables() {
-        store.server.sql("CREATE TABLE " + store.schema + ".mortise_lock (name text PRIMARY KEY, until timestamp)");
-        assertThatThrownBy(() -> store.client())
-                .isInstanceOf(LockStoreException.class)
-                .hasMessageContaining("format 1");
-        store.server.sql("DROP TABLE " + store.schema + ".mortise_lock");
-        LockBackend client = store.client();
-        granted(client, claim("n"));
-        store.server.sql("DROP TABLE " + store.schema + ".mortise_lock");
-        for (int i = 0; i < 3; i++) {
-            assertThatThrownBy(() -> granted(client, claim("n")))
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("dropped");
-        }
     }
 
     /** A server that may lose what it has committed promises less; a replica is refused, with the way to the primary. */
