@@ -166,26 +166,4 @@ class ConcurrencyTest {
         assertThat(history.size()).isGreaterThan(least);
         history.check();
     }
-
-    /** A thread that asks for names of its own is not blocked by those who wait for others. */
-    @Test
-    @Slow("rule 1.3")
-    void namesAreIndependent() throws Exception {
-
-        try (TestStore store = kind.open(folder)) {
-            LockBackend client = store.client(Duration.ofSeconds(30));
-            acquire(client, claim("contended"));
-            together(() -> {
-                String own = "own " + Thread.currentThread().getName();
-                for (int i = 0; i < 50; i++) {
-                    assertThat(acquire(client, claim("contended"))).isEmpty();
-                    Claim claim = claim(own);
-                    assertThat(acquire(client, claim)).isPresent();
-
-                    client.release(claim);
-                }
-                return null;
-            });
-        }
-    }
 }

@@ -44,7 +44,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The contract of LockBackend, sentence by sentence. */
+/** The parts of the contract of LockBackend that the kit's rules do not cover for the strategy {@code table}. */
 @ParameterizedClass
 @MethodSource("kinds")
 class TableBackendTest {
@@ -75,14 +75,6 @@ class TableBackendTest {
 
     // ---- acquire
 
-    /** One claim of a name is live at a time, also between two clients. */
-    @Test
-    void excludes() {
-        granted(a, claim(NAME));
-        assertThat(acquire(a, claim(NAME))).isEmpty();
-        assertThat(acquire(b, claim(NAME))).isEmpty();
-    }
-
     /** A refusal names a pause, and what is left of the holder's lease, not of the loser's own. */
     @Test
     void refusalTellsTheHoldersRest() {
@@ -101,17 +93,6 @@ class TableBackendTest {
         for (int i = 0; i < 100; i++) {
             assertThat(acquire(b, shortOne)).isEmpty();
         }
-    }
-
-    /** Held means that nothing of this owner is left. */
-    @Test
-    void refusalLeavesNothing() throws SQLException {
-        granted(a, claim(NAME));
-        Claim loser = claim(NAME);
-        assertThat(acquire(b, loser)).isEmpty();
-        assertThat(store.number("SELECT count(*) FROM mortise_lock WHERE owner = '" + loser.owner() + "'"))
-                .isZero();
-        assertThat(b.release(loser)).isFalse();
     }
 
     /** The lease of an acquire and of a renewal counts from a reading of the ticker before the send. */
@@ -229,30 +210,6 @@ class TableBackendTest {
         granted(b, claim(NAME));
     }
 
-    /** The reply of a renewal got lost: nothing is known, the claim lives, and the next renewal says so. */
-    @Test
-    void lostReplyOfRenew() {
-        List<String> script = new ArrayList<>();
-        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
-        Grant grant = granted(c, claim(NAME));
-        script.add("until_ms = ");
-        assertThatThrownBy(() -> c.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
-        assertThat(c.renew(List.of(grant)).live()).hasSize(1);
-    }
-
-    /** The reply of an adopt got lost: the same heir again gets the token that he has. */
-    @Test
-    void lostReplyOfAdopt() throws SQLException {
-        List<String> script = new ArrayList<>();
-        LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
-        Grant held = granted(c, claim(NAME));
-        Claim heir = claim(NAME);
-        script.add("token = ");
-        assertThatThrownBy(() -> c.adopt(held, heir)).isInstanceOf(LockStoreException.class);
-        long token = store.number("SELECT token FROM mortise_lock");
-        assertThat(c.adopt(held, heir).orElseThrow().token()).isEqualTo(token).isGreaterThan(held.token());
-    }
-
     /** Runs the statement, and then says that the disk failed, once for each word in the script. */
     private static Connection losing(Connection connection, List<String> script) {
         return TestStore.losing(connection, sql -> script.removeIf(sql::contains));
@@ -292,22 +249,6 @@ class TableBackendTest {
 
     // ---- tokens
 
-    /** Tokens grow from grant to grant, whatever ended the one before. */
-    @Test
-    void tokensGrow() throws SQLException {
-        long last = 0;
-        for (int i = 0; i < 50; i++) {
-            Grant grant = granted(i % 2 == 0 ? a : b, claim(NAME));
-            assertThat(grant.token()).isGreaterThan(last);
-            last = grant.token();
-            if (i % 3 == 0) {
-                store.expire(NAME);
-            } else {
-                a.release(grant.claim());
-            }
-        }
-    }
-
     /** Tokens grow when the clock was far ahead for a while: the row's token counts, not the clock alone. */
     @Test
     void tokensGrowAfterTheClockWasAhead() throws SQLException {
@@ -344,31 +285,6 @@ class TableBackendTest {
     }
 
     // ---- renew
-
-    /** A renewal starts the full lease anew, keeps the token, and can be done any number of times (RT-09). */
-    @Test
-    void renewsAgainAndAgain() {
-        Grant grant = granted(a, claim(NAME, Duration.ofSeconds(30)));
-        for (int i = 0; i < 30; i++) {
-            Renewal renewal = a.renew(List.of(grant));
-            assertThat(renewal.ended()).isEmpty();
-            Grant renewed = renewal.live().get(0);
-            assertThat(renewed.token()).isEqualTo(grant.token());
-            assertThat(renewed.since()).isGreaterThan(grant.since());
-            assertThat(renewed.lease()).isEqualTo(Duration.ofSeconds(30));
-            assertThat(acquire(b, claim(NAME))).isEmpty();
-            grant = renewed;
-        }
-    }
-
-    /** An ended claim is not revived, whoever asks, even while nobody else has the lock. */
-    @Test
-    void expiredIsNotRevived() throws SQLException {
-        Grant grant = granted(a, claim(NAME));
-        store.expire(NAME);
-        assertThat(a.renew(List.of(grant)).ended()).containsExactly(grant);
-        assertThat(a.holder(NAME)).isEmpty();
-    }
 
     /** Released, taken over by another, never there, foreign owner, wrong token: ended, and the holder is untouched. */
     @Test
@@ -419,16 +335,6 @@ class TableBackendTest {
 
     // ---- release
 
-    /** Release ends this owner's claim at once, is true once, and can be repeated. */
-    @Test
-    void releases() {
-        Grant grant = granted(a, claim(NAME));
-        assertThat(b.release(grant.claim())).isTrue();
-        assertThat(a.release(grant.claim())).isFalse();
-        assertThat(a.renew(List.of(grant)).ended()).containsExactly(grant);
-        granted(b, claim(NAME));
-    }
-
     /** Nobody else's claim is ended, however late a release comes. */
     @Test
     void releaseTouchesNoOther() throws SQLException {
@@ -439,15 +345,6 @@ class TableBackendTest {
         assertThat(a.release(claim(NAME))).isFalse();
         assertThat(a.release(Claim.of("other", now.owner(), LEASE))).isFalse();
         assertThat(b.renew(List.of(now)).live()).hasSize(1);
-    }
-
-    /** A claim that had ended by itself: false. */
-    @Test
-    void releaseOfTheEnded() throws SQLException {
-        Grant grant = granted(a, claim(NAME));
-        store.expire(NAME);
-        assertThat(a.release(grant.claim())).isFalse();
-        granted(b, claim(NAME));
     }
 
     /** A released claim stays released when the clock is set back behind its end. */
@@ -475,16 +372,6 @@ class TableBackendTest {
         assertThat(a.release(held.claim())).isFalse();
         assertThat(acquire(a, claim(NAME))).isEmpty();
         assertThat(b.renew(List.of(taken)).live()).hasSize(1);
-    }
-
-    /** Once for each heir, the same token again for the same; a second heir gets nothing. */
-    @Test
-    void adoptsOnce() {
-        Grant held = granted(a, claim(NAME));
-        Claim heir = claim(NAME);
-        long token = b.adopt(held, heir).orElseThrow().token();
-        assertThat(b.adopt(held, claim(NAME))).isEmpty();
-        assertThat(a.adopt(held, heir).orElseThrow().token()).isEqualTo(token);
     }
 
     /** Nothing to adopt: ended, released, a wrong token, another owner; nor does an heir come back after his end. */
