@@ -100,7 +100,8 @@ class MaintenanceTest {
     void aPostgresServerThatWasMadeReadOnlyGrantsAndRenewsNothing(String strategy) {
         PostgresServer server = resources.add(new PostgresServer());
         PostgresStore store = resources.add(new PostgresStore(server, strategy));
-        LockBackend client = store.client();
+        // With the strategy advisory, a refused call tries again until its timeout.
+        LockBackend client = store.client(Duration.ofSeconds(3));
         Grant held = granted(client, claim("held"));
 
         server.sql("ALTER SYSTEM SET default_transaction_read_only = on", "SELECT pg_reload_conf()");

@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.sql.Connection;
@@ -49,9 +50,12 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     }
 
     private void nothingIsLeft(AdvisoryScene scene) {
+        Stopwatch watch = Stopwatch.start();
         await().pollInterval(Duration.ofMillis(10))
                 .until(() -> CLIENTS.stream()
                         .allMatch(client -> scene.sessions(client, true).isEmpty()));
+        // A lease of 2 s and the lag of the server. A key that stays for a lease of 30 s exceeds this.
+        watch.assertWithin(Duration.ofSeconds(4));
     }
 
     /** Statements and sessions are killed at any moment. When all is over nothing is left. */
@@ -119,7 +123,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     @Test
     void theRowIsLocked() throws Exception {
         try (AdvisoryScene scene = scene()) {
-            LockBackend client = scene.client("one");
+            LockBackend client = scene.hurriedClient("one");
             Duration longer = Duration.ofSeconds(30);
             Hold before = scene.holds.sure(client, "n", longer);
             assertThat(scene.holds.release(client, before)).isTrue();
