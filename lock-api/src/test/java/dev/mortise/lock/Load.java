@@ -74,7 +74,7 @@ public final class Load implements AutoCloseable {
         pulse.setDaemon(true);
         threads.add(pulse);
         pulse.start();
-        SplittableRandom seeds = new SplittableRandom();
+        SplittableRandom seeds = new SplittableRandom(TestSeed.get());
         for (LockBackend client : clients) {
             AtomicLong count = new AtomicLong();
             grants.add(count);
@@ -205,7 +205,7 @@ public final class Load implements AutoCloseable {
 
     private void requireSound() {
         if (!wrong.isEmpty()) {
-            throw new AssertionError("wrong " + wrong.size() + " times, first: " + wrong.get(0), wrong.get(0));
+            throw new AssertionError("seed " + TestSeed.get() + ": wrong " + wrong.size() + " times, first: " + wrong.get(0), wrong.get(0));
         }
     }
 

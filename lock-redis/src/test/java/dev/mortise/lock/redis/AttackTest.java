@@ -3,6 +3,7 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Claim;
@@ -199,7 +200,7 @@ class AttackTest {
 
     @Test
     void withinWhatIsDeclaredNobodyOverlaps() throws Exception {
-        long seed = Long.getLong("mortise.attack.seed", System.nanoTime());
+        long seed = TestSeed.get();
         try (RedisServer server = new RedisServer()) {
             attack(server, seed, 8, random -> {
                 switch (random.nextInt(4)) {
@@ -254,7 +255,7 @@ class AttackTest {
     @Test
     @Slow("rule 6.3 under DATA_LOST")
     void tokensGrowWhateverIsLost() throws Exception {
-        long seed = Long.getLong("mortise.attack.seed", System.nanoTime());
+        long seed = TestSeed.get();
         try (RedisServer server = new RedisServer()) {
             attack(server, seed, 6, random -> {
                 if (random.nextBoolean()) {

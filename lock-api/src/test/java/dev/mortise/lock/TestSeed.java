@@ -1,0 +1,58 @@
+package dev.mortise.lock;
+
+import java.util.concurrent.ThreadLocalRandom;
+import net.jqwik.api.AfterFailureMode;
+import net.jqwik.api.lifecycle.AroundPropertyHook;
+import net.jqwik.api.lifecycle.PropagationMode;
+import net.jqwik.api.lifecycle.PropertyAttributes;
+import net.jqwik.api.lifecycle.PropertyExecutionResult;
+import net.jqwik.api.lifecycle.PropertyExecutor;
+import net.jqwik.api.lifecycle.PropertyLifecycleContext;
+
+/**
+ * The seed of the randomized tests in this JVM: 1 by default, a new one in the thorough tier, or the value of {@code
+ * -Dmortise.seed}. It is printed at its first use.
+ */
+public final class TestSeed {
+    private static final Long REQUESTED = requested();
+    private static final long SEED = REQUESTED != null
+            ? REQUESTED
+            : Boolean.getBoolean("mortise.thorough") ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1;
+
+    static {
+        System.out.println("Test seed: -Dmortise.seed=" + SEED);
+    }
+
+    private TestSeed() {}
+
+    public static long get() {
+        return SEED;
+    }
+
+    private static Long requested() {
+        String text = System.getProperty("mortise.seed");
+        return text == null ? null : Long.valueOf(text);
+    }
+
+    /**
+     * Seeds every jqwik property; jqwik finds this hook as a service in all modules. A property keeps a seed of its own
+     * unless {@code -Dmortise.seed} is set. The report of a failed property shows the seed that it used.
+     */
+    public static final class Hook implements AroundPropertyHook {
+        @Override
+        public PropagationMode propagateTo() {
+            return PropagationMode.ALL_DESCENDANTS;
+        }
+
+        @Override
+        public PropertyExecutionResult aroundProperty(PropertyLifecycleContext context, PropertyExecutor property) {
+            PropertyAttributes attributes = context.attributes();
+            if (REQUESTED != null || attributes.seed().isEmpty()) {
+                attributes.setSeed(String.valueOf(SEED));
+            }
+            // The default mode would first replay a sample from the database of earlier failures.
+            attributes.setAfterFailure(AfterFailureMode.PREVIOUS_SEED);
+            return property.execute();
+        }
+    }
+}
