@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.io.IOException;
@@ -21,6 +22,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Waits during an outage of the store. */
 @Timeout(60)
+@ExtendWith(QuietLog.class)
 class OutageTest {
     private static final Duration UNLIMITED = Duration.ofNanos(Nanos.FOREVER);
 

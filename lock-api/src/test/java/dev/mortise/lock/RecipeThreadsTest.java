@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import org.junit.jupiter.api.extension.ExtendWith;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -25,6 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What the recipes do with real threads: interrupts, shutdown and local queues. */
+@ExtendWith(QuietLog.class)
 class RecipeThreadsTest {
     private final InMemoryBackend store = new InMemoryBackend();
     private final LockClient client = LockClient.builder(store)

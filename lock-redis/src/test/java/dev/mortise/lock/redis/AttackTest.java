@@ -3,6 +3,8 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
@@ -25,6 +27,7 @@ import org.junit.jupiter.api.Test;
  * Clients that hold, renew, hand over, give up and forget, over networks that cut, delay, hold back and lose, with a server
  * that is stopped for moments: for some seconds, from a seed that is told. Nobody looks at a clock of the server.
  */
+@ExtendWith(QuietLog.class)
 class AttackTest {
     private static final Duration LEASE = Duration.ofMillis(400);
     private static final Duration CALL_TIMEOUT = Duration.ofMillis(300);

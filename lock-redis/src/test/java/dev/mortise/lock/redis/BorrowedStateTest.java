@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
@@ -31,6 +33,7 @@ import redis.clients.jedis.providers.SentineledConnectionProvider;
 import redis.clients.jedis.util.Pool;
 
 /** After every operation, each connection in the application's pools is as the application configured it. */
+@ExtendWith(QuietLog.class)
 class BorrowedStateTest {
     private static final Duration SOON = Duration.ofSeconds(30);
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, Duration.ofSeconds(2));

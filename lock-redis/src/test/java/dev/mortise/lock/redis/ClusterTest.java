@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
@@ -35,6 +37,7 @@ import redis.clients.jedis.RedisClusterClient;
 import redis.clients.jedis.providers.ClusterConnectionProvider;
 
 /** Locks in a Cluster: each name at one of its masters, wherever that is at the moment. */
+@ExtendWith(QuietLog.class)
 class ClusterTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
@@ -34,6 +36,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** The network, the server and the caller fail at every place: calls end, and nothing is lost track of. */
+@ExtendWith(QuietLog.class)
 class FaultsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
 

@@ -2,12 +2,15 @@ package dev.mortise.lock.redis;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
+@ExtendWith(QuietLog.class)
 class ListingTest {
     private static final String FILL =
             "for i = 1, 2500 do redis.call('SET', ARGV[1] .. i .. '}:lock', '1:600000:7:owner') end return 1";

@@ -4,6 +4,8 @@ import static dev.mortise.lock.redis.ScriptsTest.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
@@ -24,6 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A user with exactly the rights that the page prints, and passwords in files. */
+@ExtendWith(QuietLog.class)
 class LoginTest {
     private static final Duration SOON = Duration.ofSeconds(30);
 

@@ -3,6 +3,8 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.spi.BackendContext;
@@ -29,6 +31,7 @@ import redis.clients.jedis.providers.PooledConnectionProvider;
 import redis.clients.jedis.util.Pool;
 
 /** Locks work behind one address that moves, shards, refuses commands or drops idle connections. */
+@ExtendWith(QuietLog.class)
 class ManagedServiceTest {
     private final RedisServer first = new RedisServer("--repl-diskless-sync-delay", "0");
     private final RedisServer second = new RedisServer("--repl-diskless-sync-delay", "0");

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
@@ -24,6 +26,7 @@ import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.providers.PooledConnectionProvider;
 
 /** Over the application's own client. */
+@ExtendWith(QuietLog.class)
 class RedisLocksTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
 

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -30,6 +32,7 @@ import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 
 /** URIs, options, and what is looked at when a store is opened. */
+@ExtendWith(QuietLog.class)
 class RedisProviderTest {
     private static LockBackend open(String uri) {
         return open(uri, Map.of());

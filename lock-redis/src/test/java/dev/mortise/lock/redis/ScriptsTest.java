@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -24,6 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** What the scripts do in the server: commands and keys, counted; formats; what becomes of the tokens. */
+@ExtendWith(QuietLog.class)
 class ScriptsTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 

@@ -2,6 +2,8 @@ package dev.mortise.lock.redis;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Seeds;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
@@ -18,6 +20,7 @@ import redis.clients.jedis.providers.ConnectionProvider;
 
 /** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
+@ExtendWith(QuietLog.class)
 class SeededBugTest {
     private static final String OWNER = "owner == ARGV[1]";
 

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -34,6 +36,7 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
 
 /** Locks at the master that Sentinel names, also when it becomes another. */
+@ExtendWith(QuietLog.class)
 class SentinelTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 

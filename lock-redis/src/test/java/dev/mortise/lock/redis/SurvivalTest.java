@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -15,6 +17,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /** What befalls the server: tokens grow through all of it; exclusion does not, and that is shown. */
+@ExtendWith(QuietLog.class)
 class SurvivalTest {
     private static Grant acquire(RedisBackend backend) throws InterruptedException {
         return backend.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant().orElseThrow();

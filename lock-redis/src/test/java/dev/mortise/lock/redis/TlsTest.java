@@ -3,6 +3,8 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import dev.mortise.lock.QuietLog;
+import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
@@ -31,6 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
 @Slow("TLS configuration")
+@ExtendWith(QuietLog.class)
 class TlsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(4);
     private static final String PASSWORD = "pass w\u00f6rd:@/?#%&=";
