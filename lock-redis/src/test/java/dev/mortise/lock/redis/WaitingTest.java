@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.QuietLog;
 import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
@@ -41,15 +42,18 @@ class WaitingTest {
 
     private RedisStore store;
     private RedisBackend holder;
-    private RedisBackend waiter;
+
+    /** Does not poll unless a test replaces it, so only a notification or the end of a lease wakes it. */
+    private LockBackend waiter;
+
     private final ExecutorService threads = Executors.newCachedThreadPool();
 
     @BeforeEach
-    void start() throws InterruptedException {
+    void start() throws Exception {
         store = new RedisStore();
         // The holder is not behind the network that fails.
         holder = RedisStore.connect(store.server.port(), RedisStore.CALL_TIMEOUT, Map.of());
-        waiter = store.connect();
+        waiter = WithoutPolling.connect(store.network.port(), RedisStore.CALL_TIMEOUT);
         // So that the server has the scripts, and each run of them is one request.
         holder.release(hold("scripts").claim());
     }
@@ -61,6 +65,13 @@ class WaitingTest {
         holder.close();
         store.close();
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
+    }
+
+    private RedisBackend usePollingWaiter() {
+        waiter.close();
+        RedisBackend polling = store.connect();
+        waiter = polling;
+        return polling;
     }
 
     private Grant hold(String name) throws InterruptedException {
@@ -122,7 +133,7 @@ class WaitingTest {
     void aReleaseWakes() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> channels().size() == 1);
+        await().until(() -> line("a").size() == 1);
         holder.release(held.claim());
         assertThat(granted(wait).token()).isGreaterThan(held.token());
     }
@@ -142,6 +153,7 @@ class WaitingTest {
 
     @Test
     void waitersShareASubscriptionAndPollSeldom() throws Exception {
+        usePollingWaiter();
         store.server.ask("CONFIG", "RESETSTAT");
         List<Grant> held = new ArrayList<>();
         List<Future<Attempt>> waits = new ArrayList<>();
@@ -205,16 +217,15 @@ class WaitingTest {
     /** Between the question and the subscription somebody released: nobody is told, and nobody needs to be. */
     @Test
     void aReleaseBeforeTheSubscriptionIsNotMissed() throws Exception {
-        for (int i = 0; i < 20; i++) {
-            Grant held = hold("r-" + i);
-            Future<Attempt> wait = wait("r-" + i, LONG);
-            long soon = System.nanoTime() + TimeUnit.MICROSECONDS.toNanos(200L * i);
-            while (System.nanoTime() - soon < 0) {
-                Thread.onSpinWait();
-            }
-            holder.release(held.claim());
-            granted(wait);
-        }
+        Grant held = hold("a");
+        long before = tries();
+        store.network.replies(TcpProxy.Mode.HOLD);
+        Future<Attempt> wait = wait("a", LONG);
+        await().until(() -> tries() > before);
+        holder.release(held.claim());
+        assertThat(channels()).isEmpty();
+        store.network.heal();
+        granted(wait);
     }
 
     /** The acknowledgement of the subscription is late, and the release comes before it. */
@@ -270,6 +281,7 @@ class WaitingTest {
     /** The key is deleted, or the message of its release is lost. */
     @Test
     void aMissingNotificationCostsSecondsNotALease() throws Exception {
+        usePollingWaiter();
         hold("deleted", Duration.ofMinutes(5));
         Grant released = hold("released", Duration.ofMinutes(5));
         List<Future<Attempt>> waits = List.of(wait("deleted", LONG), wait("released", LONG));
@@ -320,6 +332,7 @@ class WaitingTest {
     @Test
     @Slow("request counts over several leases")
     void atMostOnePollForEachRestOfALease() throws Exception {
+        usePollingWaiter();
         Grant held = hold("a", Duration.ofSeconds(1));
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1);
@@ -580,6 +593,7 @@ class WaitingTest {
     /** Who finds the line full comes back by himself, long before the lease would end. */
     @Test
     void aFullLineIsNoEnd() throws Exception {
+        usePollingWaiter();
         hold("a");
         change("a", value -> value + "\nsomebody 00000000:1:30000:0".repeat(150));
         Future<Attempt> wait = wait("a", LONG);
@@ -797,6 +811,7 @@ class WaitingTest {
     /** Who releases would otherwise be the first to ask, each time that the lock is given to nobody. */
     @Test
     void whoReleasesLetsOthersFirst() throws Exception {
+        RedisBackend polling = usePollingWaiter();
         Grant held = hold("a");
         assertThat(holder.release(held.claim())).isTrue();
         assertThat(holder.letsOthersFirst("a")).isFalse();
@@ -808,7 +823,7 @@ class WaitingTest {
         assertThat(holder.letsOthersFirst("a")).isTrue();
         Grant next = granted(wait);
         assertThat(waiter.release(next.claim())).isTrue();
-        assertThat(waiter.letsOthersFirst("a")).isFalse();
+        assertThat(polling.letsOthersFirst("a")).isFalse();
         // Once; and then all is as it was.
         Grant again = holder.acquire(ScriptsTest.claim("a"), LONG).grant().orElseThrow();
         assertThat(holder.letsOthersFirst("a")).isFalse();
@@ -817,6 +832,7 @@ class WaitingTest {
 
     @Test
     void manyWaitersOfOneNameGetItOneAfterTheOther() throws Exception {
+        usePollingWaiter();
         Grant held = hold("a");
         List<Future<Long>> waits = new ArrayList<>();
         for (int i = 0; i < 50; i++) {
@@ -838,7 +854,7 @@ class WaitingTest {
 
     // ---- Passing on -----------------------------------------------------------------------------------------------
 
-    private Attempt passOn(RedisBackend backend, Claim from, Claim to, boolean live) {
+    private Attempt passOn(LockBackend backend, Claim from, Claim to, boolean live) {
         List<Attempt> passed = new ArrayList<>();
         assertThat(backend.release(from, to, passed::add)).isEqualTo(live);
         return passed.isEmpty() ? null : passed.get(0);
