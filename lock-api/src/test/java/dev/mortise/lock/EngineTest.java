@@ -10,6 +10,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CancellationException;
@@ -82,6 +83,10 @@ class EngineTest {
     private void letGo(Lease lease) {
         CompletableFuture<Boolean> unused =
                 a.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
+    }
+
+    private List<LockEvent> events(LockEvent.Kind kind) {
+        return a.events.stream().filter(event -> event.kind() == kind).toList();
     }
 
     private List<LockEvent.Kind> kinds(SimulatedClient client) {
@@ -272,6 +277,106 @@ class EngineTest {
         assertThat(later.token()).isEqualTo(2 * Hold.TURNS);
         assertThat(later.isHeld()).isTrue();
         assertThat(store.holder("n").orElseThrow().token()).isEqualTo(2);
+    }
+
+    @Test
+    void secondGrantOfANameRevokesTheFirstBeforeItsRenewal() {
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, 0);
+        advance(1);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, 0);
+        advance(1);
+        store.evict("n"); // Between the arrivals of the two requests.
+        advance(4);
+        assertThat(second.join().orElseThrow().isHeld()).isTrue();
+        assertThat(first.join().orElseThrow().loss().map(Loss::reason)).contains(Loss.Reason.REVOKED);
+    }
+
+    @Test
+    void acquireNoticesAnExpiredLeaseBeforeItsTimerDoes() {
+        Lease lease = acquire(a);
+        a.stop(Duration.ofMinutes(1));
+        world.advance(LEASE);
+        CompletableFuture<Optional<Lease>> unused = a.engine.acquireAsync("n", TERMS, 0);
+        assertThat(lease.loss().map(Loss::reason)).contains(Loss.Reason.EXPIRED);
+    }
+
+    @Test
+    void stageRequestedAfterTheEndCompletesOnlyForALoss() {
+        Lease released = acquire(a);
+        assertThat(released.release()).isTrue();
+        Lease revoked = acquire(a);
+        store.evict("n");
+        advance(1_020);
+        assertThat(revoked.lost().toCompletableFuture())
+                .isCompletedWithValue(revoked.loss().orElseThrow());
+        assertThat(released.lost().toCompletableFuture()).isNotDone();
+    }
+
+    @Test
+    void failingLossCallbackIsLoggedAndDoesNotStopTheOthers() {
+        Lease lease = acquire(a);
+        RuntimeException bug = new IllegalStateException();
+        List<Loss> losses = new ArrayList<>();
+        lease.onLoss(loss -> {
+            throw bug;
+        });
+        lease.onLoss(losses::add);
+        store.evict("n");
+        advance(1_020);
+        assertThat(losses).hasSize(1);
+        assertThat(logged).extracting(LogRecord::getThrown).containsExactly(bug);
+    }
+
+    @Test
+    void renewalLeavesOutLeasesThatAreNotDue() {
+        Lease due = acquire(a);
+        advance(500);
+        CompletableFuture<Optional<Lease>> younger = a.engine.acquireAsync("younger", TERMS, 1);
+        advance(510);
+        assertThat(younger).isCompleted();
+        assertThat(events(LockEvent.Kind.RENEWED)).extracting(LockEvent::name).containsExactly(due.name());
+    }
+
+    /** The pause between retries grows from a sixtieth to a tenth of the lease, and jitter may halve it. */
+    @Test
+    void failedRenewalsBackOffUntilTheDeadline() {
+        Lease lease = acquire(a);
+        a.fates.addAll(Collections.nCopies(100, Fate.REFUSED));
+        world.advance(LEASE);
+        assertThat(lease.isHeld()).isFalse();
+        List<LockEvent> failures = events(LockEvent.Kind.UNCERTAIN);
+        assertThat(failures).hasSizeGreaterThan(5);
+        for (int i = 1; i < failures.size(); i++) {
+            long longest = Math.min(300, 25L << i);
+            Duration pause =
+                    failures.get(i - 1).remaining().minus(failures.get(i).remaining());
+            assertThat(pause.toMillis()).as("pause %d", i).isBetween(longest / 2, longest + 2);
+        }
+    }
+
+    @Test
+    void eventsReportTheRemainingTimeAndTheCauseOfALoss() {
+        world.advance(Duration.ofHours(1));
+        Lease lease = acquire(a);
+        advance(1_000);
+        a.fates.addAll(Collections.nCopies(100, Fate.REFUSED));
+        world.advance(LEASE);
+        assertThat(lease.isHeld()).isFalse();
+        assertThat(events(LockEvent.Kind.RENEWED).get(0).remaining().toMillis()).isBetween(2_950L, 2_968L);
+        LockEvent uncertain = events(LockEvent.Kind.UNCERTAIN).get(0);
+        assertThat(uncertain.remaining().toMillis()).isBetween(1_950L, 1_968L);
+        assertThat(uncertain.cause().orElseThrow()).hasMessageContaining("refused");
+        assertThat(events(LockEvent.Kind.LOST).get(0).took().toMillis()).isBetween(3_950L, 3_968L);
+    }
+
+    /** A limited hold may end early to save a renewal, but by no more than a tenth of its length and the margin. */
+    @Test
+    void slowAcquireDoesNotUseUpAShortHold() {
+        Duration second = Duration.ofSeconds(1);
+        a.fates.add(Fate.REPLY_SLOW);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", new Terms(second, second.toNanos()), 1);
+        world.advance(CALL_TIMEOUT.plusMillis(880));
+        assertThat(future.join().orElseThrow().isHeld()).isTrue();
     }
 
     // ----------------------------------------------------------------------------------------------------------- undo

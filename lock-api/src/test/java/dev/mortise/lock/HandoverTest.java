@@ -5,11 +5,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -154,5 +157,73 @@ class HandoverTest {
         assertThat(lease.isHeld()).isTrue();
         time.advance(Duration.ofMillis(500));
         assertThat(lease.isHeld()).isFalse();
+    }
+
+    /** {@link System#nanoTime} has an arbitrary origin. */
+    @Test
+    void aTicketKeepsItsDeadlineAtALargeClockReading() throws Exception {
+        time.advance(Duration.ofDays(40 * 365));
+        String ticket = cart.holdAtMost(THREE_SECONDS).acquire().detach();
+        assertThat(cart.checkTicket(ticket)).contains(THREE_SECONDS);
+    }
+
+    @Test
+    void anAdoptionWithALostResponseCanBeRepeatedLater() throws Exception {
+        String ticket = cart.acquire().detach();
+        LockClient flaky = client(ChangedBackend.losingResponses(store, "adopt", 1));
+        assertThatThrownBy(() -> flaky.lock("cart").adopt(ticket)).isInstanceOf(LockStoreException.class);
+        time.advance(Duration.ofSeconds(20));
+        assertThat(flaky.lock("cart").adopt(ticket).orElseThrow().release()).isTrue();
+        assertThat(flaky.contents()).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+    }
+
+    @Test
+    void anAdoptionThatArrivesAfterItsDeadlineIsReleased() throws Exception {
+        String ticket = cart.acquire().detach();
+        LockClient late = client(ChangedBackend.of(
+                store,
+                "adopt",
+                result -> ((Optional<?>) result)
+                        .map(Grant.class::cast)
+                        .map(grant ->
+                                grant.renewed(grant.since() - grant.lease().toNanos()))));
+        assertThat(late.lock("cart").adopt(ticket)).isEmpty();
+        time.advance(Duration.ZERO);
+        assertThat(store.holder("cart")).isEmpty();
+    }
+
+    @Test
+    void anAdoptionRejectsTheGrantOfAnotherOwner() throws Exception {
+        String ticket = cart.acquire().detach();
+        Grant foreign = Claim.of("cart", "other", THREE_SECONDS).granted(THREE_SECONDS, 9, time.nanoTime());
+        LockClient wrong = client(ChangedBackend.of(store, "adopt", result -> Optional.of(foreign)));
+        assertThatThrownBy(() -> wrong.lock("cart").adopt(ticket)).isInstanceOf(LockStoreException.class);
+    }
+
+    @Test
+    void aDetachThatFindsItsClaimGoneReportsTheLoss() throws Exception {
+        LockClient refused = client(ChangedBackend.of(store, "adopt", result -> Optional.empty()));
+        Lease lease = refused.lock("cart").holdFor(Duration.ofMinutes(10)).acquire();
+        assertThatThrownBy(lease::detach).isInstanceOf(LeaseLostException.class);
+        time.advance(Duration.ZERO);
+        assertThat(store.holder("cart")).isEmpty();
+    }
+
+    @Test
+    void aFailedDetachOfAnUnlimitedHoldReleasesTheLock() throws Exception {
+        LockClient failing = client(ChangedBackend.losingResponses(store, "detached", 1));
+        assertThatThrownBy(failing.lock("cart").acquire()::detach).isInstanceOf(LockStoreException.class);
+        time.advance(Duration.ZERO);
+        assertThat(store.holder("cart")).isEmpty();
+    }
+
+    @Test
+    void aLocalWaiterGetsTheLockWhenAnUnusedTicketExpires() throws Exception {
+        Lease lease = cart.acquire();
+        CompletableFuture<Optional<Lease>> waiter = cart.tryAcquireAsync(Duration.ofHours(1));
+        time.advance(THREE_SECONDS);
+        String unused = lease.detach();
+        time.advance(Duration.ofSeconds(31));
+        assertThat(waiter.getNow(Optional.empty())).isPresent();
     }
 }

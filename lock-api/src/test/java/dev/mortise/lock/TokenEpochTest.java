@@ -3,6 +3,7 @@ package dev.mortise.lock;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.internal.TokenEpochs;
 import org.junit.jupiter.api.Test;
 
 class TokenEpochTest {
@@ -24,5 +25,11 @@ class TokenEpochTest {
         assertThat(scale.leaseToken(scale.largestStoreToken(), 3)).isEqualTo(0x01ff_ffff_ffff_ffffL);
         assertThatThrownBy(() -> LockClient.builder(new InMemoryBackend()).tokenEpoch(128))
                 .hasMessageContainingAll("token-epoch", "0..127");
+    }
+
+    @Test
+    void aTokenSplitsIntoItsEpochAndTheRest() {
+        assertThat(TokenEpochs.epochOf(0x7f80_0000_0000_0005L)).isEqualTo(127);
+        assertThat(TokenEpochs.withoutEpoch(0x7f80_0000_0000_0005L)).isEqualTo(0x0080_0000_0000_0005L);
     }
 }

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -81,5 +82,38 @@ class DeadlineTest {
         assertThat(Deadline.after(LONG).awaitUninterruptibly(new Semaphore(1)::tryAcquire))
                 .isTrue();
         assertThat(Thread.interrupted()).isTrue();
+    }
+
+    @Test
+    void aDeadlineEndsItsLengthAfterItsCreation() {
+        long earliest = System.nanoTime() + LONG.toNanos();
+        try (Deadline deadline = Deadline.uninterruptible(LONG)) {
+            assertThat(deadline.end()).isBetween(earliest, System.nanoTime() + LONG.toNanos());
+        }
+    }
+
+    @Test
+    void anUninterruptibleWaitReportsItsTimeout() {
+        assertThat(Deadline.after(0).awaitUninterruptibly(new Semaphore(0)::tryAcquire))
+                .isFalse();
+    }
+
+    @Test
+    void anUninterruptiblePauseLastsUntilTheDeadline() {
+        Deadline soon = Deadline.after(Duration.ofMillis(20));
+        soon.pauseUninterruptibly(LONG.toNanos());
+        assertThat(soon.left()).as("a sleep is rounded to milliseconds").isLessThan(1_000_000);
+    }
+
+    @Test
+    void anInterruptEndsAPauseAndAWaitForASignal() {
+        Deadline deadline = Deadline.after(Duration.ofMinutes(1));
+        Thread.currentThread().interrupt();
+        assertThatThrownBy(() -> deadline.pause(LONG.toNanos())).isInstanceOf(InterruptedException.class);
+        ReentrantLock lock = new ReentrantLock();
+        lock.lock();
+        Thread.currentThread().interrupt();
+        assertThatThrownBy(() -> deadline.awaitSignal(lock.newCondition(), LONG.toNanos()))
+                .isInstanceOf(InterruptedException.class);
     }
 }
