@@ -22,9 +22,6 @@ import java.util.concurrent.atomic.AtomicLong;
  * no answer is undone until that is acknowledged, and counted on until its deadline. For the test's thread.
  */
 public final class Load implements AutoCloseable {
-    /** What a call may take beyond its patience and the call timeout, on a busy machine. */
-    private static final Duration SLACK = Duration.ofSeconds(2);
-
     private final Holds holds;
     private final Duration lease;
     private final Duration callTimeout;
@@ -32,11 +29,14 @@ public final class Load implements AutoCloseable {
     private final List<AtomicLong> grants = new ArrayList<>();
     private final List<Throwable> wrong = new CopyOnWriteArrayList<>();
 
-    /** Until when the call that a thread is in must have ended. */
-    private final Map<Thread, Long> limits = new ConcurrentHashMap<>();
+    /** The call that each thread is in. */
+    private final Map<Thread, Call> calls = new ConcurrentHashMap<>();
 
-    /** So long this machine has not let its processes run, in which no call can end. */
-    private final AtomicLong stalled = new AtomicLong();
+    private record Call(Stopwatch watch, Duration limit) {
+        boolean isOverdue() {
+            return watch.elapsed().compareTo(limit.plus(watch.allowance())) > 0;
+        }
+    }
 
     /** Whether the store is known to end leases early in what is done to it. */
     private final boolean earlyEnds;
@@ -89,18 +89,14 @@ public final class Load implements AutoCloseable {
     }
 
     private void pulse() {
-        long last = System.nanoTime();
         while (!over) {
             try {
                 TimeUnit.MILLISECONDS.sleep(10);
             } catch (InterruptedException e) {
                 return;
             }
-            long now = System.nanoTime();
-            stalled.addAndGet(Math.max(0, now - last - TimeUnit.MILLISECONDS.toNanos(20)));
-            last = now;
-            limits.forEach((thread, limit) -> {
-                if (now() - limit > 0 && limits.remove(thread, limit)) {
+            calls.forEach((thread, call) -> {
+                if (call.isOverdue() && calls.remove(thread, call)) {
                     AssertionError late = new AssertionError("a call does not end");
                     late.setStackTrace(thread.getStackTrace());
                     wrong.add(late);
@@ -187,25 +183,20 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    /** On a clock that stands still while nothing runs. */
-    private long now() {
-        return System.nanoTime() - stalled.get();
-    }
-
     /** From here to {@link #ended} this thread is in a call that must end by itself. */
     private void begun(Duration patience) {
-        limits.put(
-                Thread.currentThread(),
-                now() + callTimeout.plus(patience).plus(SLACK).toNanos());
+        calls.put(Thread.currentThread(), new Call(Stopwatch.start(), callTimeout.plus(patience)));
     }
 
     private void ended() {
-        limits.remove(Thread.currentThread());
+        calls.remove(Thread.currentThread());
     }
 
     private void requireSound() {
         if (!wrong.isEmpty()) {
-            throw new AssertionError("seed " + TestSeed.get() + ": wrong " + wrong.size() + " times, first: " + wrong.get(0), wrong.get(0));
+            throw new AssertionError(
+                    "seed " + TestSeed.get() + ": wrong " + wrong.size() + " times, first: " + wrong.get(0),
+                    wrong.get(0));
         }
     }
 

@@ -362,12 +362,13 @@ class LockClientTest {
     @Test
     void closeIsBounded() throws InterruptedException {
         Watched watched = new Watched(store, false);
-        LockClient locks = LockClient.builder(watched).lease(SHORT).build();
+        LockClient locks =
+                LockClient.builder(watched).lease(LONG).callTimeout(SHORT).build();
         Lease lease = locks.lock("n").acquire();
         watched.mayRelease.drainPermits();
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         locks.close();
-        assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofSeconds(20));
+        watch.assertWithin(SHORT);
         assertThat(lease.isHeld()).isFalse();
         watched.mayRelease.release(1000);
     }

@@ -17,7 +17,9 @@ public final class TestSeed {
     private static final Long REQUESTED = requested();
     private static final long SEED = REQUESTED != null
             ? REQUESTED
-            : Boolean.getBoolean("mortise.thorough") ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1;
+            : Boolean.getBoolean("mortise.thorough")
+                    ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE)
+                    : 1;
 
     static {
         System.out.println("Test seed: -Dmortise.seed=" + SEED);

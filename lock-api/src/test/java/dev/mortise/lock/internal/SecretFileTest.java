@@ -3,7 +3,6 @@ package dev.mortise.lock.internal;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;
@@ -11,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 @ExtendWith(QuietLog.class)

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -31,6 +31,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisClusterClient;
@@ -40,6 +41,7 @@ import redis.clients.jedis.providers.ClusterConnectionProvider;
 @ExtendWith(QuietLog.class)
 class ClusterTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(3);
 
     private static RedisCluster cluster;
 
@@ -60,6 +62,12 @@ class ClusterTest {
         cluster.masters.forEach(each -> each.ask("FLUSHALL"));
         backend = cluster.connect();
         cluster.masters.forEach(each -> each.ask("CONFIG", "RESETSTAT"));
+    }
+
+    /** For a test that waits until a call times out. */
+    private void useShortCallTimeout() {
+        backend.close();
+        backend = cluster.connect(SHORT_TIMEOUT);
     }
 
     @AfterEach
@@ -276,6 +284,7 @@ class ClusterTest {
     /** Between its two servers a name can be neither taken nor released; what cannot be done is said, and passes. */
     @Test
     void inTheMiddleOfAMoveIsSaid() throws Exception {
+        useShortCallTimeout();
         String name = cluster.name(0, 4);
         RedisServer from = cluster.masters.get(0);
         RedisServer to = cluster.masters.get(1);
@@ -372,6 +381,7 @@ class ClusterTest {
     /** Renewals go to all servers at once; one that does not answer leaves its own leases unknown, and no others. */
     @Test
     void aServerThatHangsHoldsUpNoOthers() throws Exception {
+        useShortCallTimeout();
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             grants.add(acquire(cluster.name(i, 0)));
@@ -381,13 +391,12 @@ class ClusterTest {
         down.signal("STOP");
         try {
             for (int i = 0; i < 3; i++) {
-                long start = System.nanoTime();
+                Stopwatch watch = Stopwatch.start();
                 Renewal renewal = backend.renew(grants);
                 assertThat(renewal.live()).hasSize(4);
                 assertThat(renewal.ended()).isEmpty();
                 assertThat(renewal.live()).noneMatch(grant -> cluster.of(grant.name()) == down);
-                assertThat(System.nanoTime() - start)
-                        .isLessThan(RedisStore.CALL_TIMEOUT.plusSeconds(2).toNanos());
+                watch.assertWithin(SHORT_TIMEOUT);
                 Grant other = acquire(cluster.name(0, 7));
                 assertThat(backend.release(other.claim())).isTrue();
             }
@@ -402,6 +411,7 @@ class ClusterTest {
     @Test
     @Slow("availability")
     void theOthersWorkWhileOneIsDown() throws Exception {
+        useShortCallTimeout();
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             grants.add(acquire(cluster.name(i, 0)));

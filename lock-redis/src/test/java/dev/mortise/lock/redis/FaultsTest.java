@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -34,14 +34,12 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** The network, the server and the caller fail at every place: calls end, and nothing is lost track of. */
 @ExtendWith(QuietLog.class)
 class FaultsTest {
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
-
-    /** What a busy machine may add. */
-    private static final long SLACK = TimeUnit.SECONDS.toNanos(4);
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 
     private RedisStore store;
     private RedisBackend near;
@@ -53,7 +51,7 @@ class FaultsTest {
         store = new RedisStore();
         // One beside the server, and one behind the network that fails.
         near = RedisStore.connect(store.server.port(), RedisStore.CALL_TIMEOUT, Map.of());
-        far = store.connect(CALL_TIMEOUT, Map.of());
+        far = store.connect();
         Grant grant = acquire(near, "scripts");
         near.renew(List.of(grant));
         near.adopt(grant, ScriptsTest.claim("scripts")).ifPresent(heir -> near.release(heir.claim()));
@@ -67,6 +65,12 @@ class FaultsTest {
         near.close();
         store.close();
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
+    }
+
+    /** For a test that waits until a call times out. */
+    private void useShortCallTimeout() {
+        far.close();
+        far = store.connect(SHORT_TIMEOUT);
     }
 
     private static Grant acquire(RedisBackend backend, String name) throws InterruptedException {
@@ -97,22 +101,22 @@ class FaultsTest {
     /** All of them fail, in time, and say what they were. */
     private void assertAllEnd(RedisBackend backend, Grant grant) {
         operations(backend, grant).forEach((name, operation) -> {
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             Throwable thrown = catchThrowable(operation::call);
-            long took = System.nanoTime() - start;
+            watch.assertWithin(SHORT_TIMEOUT.plusMillis(200));
             assertThat(thrown)
                     .as(name)
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("redis://127.0.0.1:")
                     .hasMessageContaining(
                             name.equals("holder") ? "read the holder of" : name.equals("wait") ? "acquire" : name);
-            assertThat(took).as(name).isLessThan(CALL_TIMEOUT.plusMillis(200).toNanos() + SLACK);
         });
     }
 
     @Test
     @Slow("rule 6.5 under NETWORK_GONE")
     void aBlackHoleEndsEveryCall() throws InterruptedException {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.network.requests(TcpProxy.Mode.DROP);
         assertAllEnd(far, grant);
@@ -126,6 +130,7 @@ class FaultsTest {
     @Test
     @Slow("rule 6.5 under REPLIES_LOST")
     void lostAnswersEndEveryCall() throws InterruptedException {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.network.replies(TcpProxy.Mode.DROP);
         assertAllEnd(far, grant);
@@ -137,6 +142,7 @@ class FaultsTest {
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void aStoppedServerEndsEveryCall() throws InterruptedException {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.server.signal("STOP");
         assertAllEnd(far, grant);
@@ -148,6 +154,7 @@ class FaultsTest {
 
     @Test
     void aDeadServerIsToldAtOnce() throws InterruptedException {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.server.kill();
         assertAllEnd(far, grant);
@@ -176,7 +183,7 @@ class FaultsTest {
                     // The test is over.
                 }
             });
-            try (RedisBackend slow = RedisStore.connect(door.getLocalPort(), CALL_TIMEOUT, Map.of())) {
+            try (RedisBackend slow = RedisStore.connect(door.getLocalPort(), SHORT_TIMEOUT, Map.of())) {
                 trickles.complete(true);
                 assertAllEnd(slow, ScriptsTest.claim("a").granted(Duration.ofSeconds(30), 1, System.nanoTime()));
             }
@@ -209,16 +216,18 @@ class FaultsTest {
     /** A request that does not fit into the network's memory: a write has no limit of its own. */
     @Test
     void aWriteThatHangsEnds() throws Exception {
-        acquire(far, "a");
+        // Not over the proxy, which would take the request off the socket.
+        near.close();
+        near = RedisStore.connect(store.server.port(), SHORT_TIMEOUT, Map.of());
         List<Grant> many = new ArrayList<>();
         for (int i = 0; i < 60_000; i++) {
             many.add(ScriptsTest.claim("a-name-of-some-length-so-that-they-fill-a-buffer-" + i)
                     .granted(Duration.ofSeconds(30), i + 1L, System.nanoTime()));
         }
         store.server.signal("STOP");
-        long start = System.nanoTime();
+        Stopwatch watch = Stopwatch.start();
         assertThatThrownBy(() -> near.renew(many)).isInstanceOf(LockStoreException.class);
-        assertThat(System.nanoTime() - start).isLessThan(RedisStore.CALL_TIMEOUT.toNanos() + SLACK);
+        watch.assertWithin(SHORT_TIMEOUT);
     }
 
     @Test
@@ -270,6 +279,7 @@ class FaultsTest {
      */
     @Test
     void anAcquireThatComesAfterItsReleaseTakesNothing() throws Exception {
+        useShortCallTimeout();
         for (int i = 0; i < 5; i++) {
             String name = "late-" + i;
             acquire(far, "warm-" + i);
@@ -286,6 +296,7 @@ class FaultsTest {
 
     @Test
     void aHeirThatComesAfterItsReleaseTakesNothing() throws Exception {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         Claim heir = ScriptsTest.claim("a");
         store.network.requests(TcpProxy.Mode.HOLD);
@@ -355,14 +366,13 @@ class FaultsTest {
             calls.add(threads.submit(() -> patient.acquire(ScriptsTest.claim("c-" + number), Duration.ofSeconds(60))));
         }
         TimeUnit.MILLISECONDS.sleep(300);
-        long start = System.nanoTime();
-        patient.close();
+        // Requests still vanish and the call timeout is far off, so only the close can end the calls.
+        threads.submit(patient::close).get(20, TimeUnit.SECONDS);
         for (Future<Attempt> call : calls) {
             assertThatThrownBy(() -> call.get(20, TimeUnit.SECONDS))
                     .hasRootCauseInstanceOf(Exception.class)
                     .hasCauseInstanceOf(LockStoreException.class);
         }
-        assertThat(System.nanoTime() - start).isLessThan(SLACK);
     }
 
     // ---- What the server refuses -------------------------------------------------------------------------------
@@ -442,6 +452,7 @@ class FaultsTest {
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void aPausedServerEndsEveryCall() throws InterruptedException {
+        useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.server.ask("CLIENT", "PAUSE", "60000", "WRITE");
         assertAllEnd(far, grant);

@@ -3,12 +3,12 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 @ExtendWith(QuietLog.class)
 class ListingTest {

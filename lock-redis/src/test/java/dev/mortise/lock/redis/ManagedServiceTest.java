@@ -3,10 +3,9 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -21,6 +20,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -56,12 +56,12 @@ class ManagedServiceTest {
     }
 
     /** The application's pools start with several idle connections. */
-    private LockBackend connect(Route route, Endpoint endpoint) {
+    private LockBackend connect(Route route, Endpoint endpoint, Duration callTimeout) {
         HostAndPort address = new HostAndPort("127.0.0.1", endpoint.port());
-        BackendContext context = BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT);
+        BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
         return closeLater(
                 switch (route) {
-                    case URI -> RedisStore.connect(endpoint.port(), RedisStore.CALL_TIMEOUT, Map.of());
+                    case URI -> RedisStore.connect(endpoint.port(), callTimeout, Map.of());
                     case CLIENT -> {
                         RedisClient client = closeLater(RedisClient.create(address));
                         fill(client.getPool());
@@ -103,7 +103,7 @@ class ManagedServiceTest {
     void everyCallFollowsAnAddressThatMovesToANewMaster(Route route) throws Exception {
         follow(second, first);
         Endpoint endpoint = closeLater(new Endpoint(first));
-        LockBackend backend = connect(route, endpoint);
+        LockBackend backend = connect(route, endpoint, RedisStore.CALL_TIMEOUT);
         Grant held = acquire(backend, "a");
         failOver(endpoint, first, second);
         assertThat(backend.renew(List.of(held)).live()).hasSize(1);
@@ -130,7 +130,7 @@ class ManagedServiceTest {
     @ParameterizedTest
     @EnumSource
     void leasesAreRenewedOnEveryShard(Route route) throws Exception {
-        LockBackend backend = connect(route, closeLater(new Endpoint(first, second)));
+        LockBackend backend = connect(route, closeLater(new Endpoint(first, second)), RedisStore.CALL_TIMEOUT);
         List<Grant> held = new ArrayList<>();
         for (int i = 0; i < 20; i++) {
             held.add(acquire(backend, "name-" + i));
@@ -167,7 +167,7 @@ class ManagedServiceTest {
     @EnumSource
     void aCallSurvivesAPoolOfDroppedConnections(Route route) throws Exception {
         Endpoint endpoint = closeLater(new Endpoint(first));
-        LockBackend backend = connect(route, endpoint);
+        LockBackend backend = connect(route, endpoint, Duration.ofSeconds(3));
         // Concurrent calls leave several idle connections.
         first.ask("CLIENT", "PAUSE", "60000", "WRITE");
         List<CompletableFuture<?>> calls = new ArrayList<>();

@@ -5,9 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -20,6 +19,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.ConnectionPoolConfig;
@@ -31,7 +31,7 @@ import redis.clients.jedis.providers.ConnectionProvider;
 /** What the application's own client is, and stays, whatever befalls the locks over it. */
 @ExtendWith(QuietLog.class)
 class OwnClientTest {
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 
     private RedisServer server;
     private TcpProxy network;
@@ -62,7 +62,11 @@ class OwnClientTest {
     }
 
     private static LockBackend over(RedisClient client) {
-        return RedisLocks.over(client, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return over(client, RedisStore.CALL_TIMEOUT);
+    }
+
+    private static LockBackend over(RedisClient client, Duration callTimeout) {
+        return RedisLocks.over(client, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, callTimeout));
     }
 
     private static Claim claim(String name) {
@@ -79,7 +83,7 @@ class OwnClientTest {
     @Test
     void anExhaustedPoolIsNotDrained() throws Exception {
         try (RedisClient client = client(1, Duration.ofSeconds(-1));
-                LockBackend backend = over(client)) {
+                LockBackend backend = over(client, SHORT_TIMEOUT)) {
             Grant held = backend.acquire(claim("a"), Duration.ZERO).grant().orElseThrow();
             Connection taken = client.getPool().getResource();
             for (int i = 0; i < 3; i++) {
@@ -124,8 +128,8 @@ class OwnClientTest {
                 @Override
                 public void close() {}
             };
-            try (LockBackend backend =
-                    RedisLocks.over(provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
+            try (LockBackend backend = RedisLocks.over(
+                    provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, SHORT_TIMEOUT))) {
                 int permits = slow.drainPermits();
                 for (int i = 0; i < 3; i++) {
                     assertThatThrownBy(() -> backend.acquire(claim("a"), Duration.ZERO))
@@ -168,8 +172,8 @@ class OwnClientTest {
                 @Override
                 public void close() {}
             };
-            try (LockBackend backend =
-                    RedisLocks.over(provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, CALL_TIMEOUT))) {
+            try (LockBackend backend = RedisLocks.over(
+                    provider, StoredLayout.PREFIX, BackendContext.of(System::nanoTime, SHORT_TIMEOUT))) {
                 borrowed.set(0);
                 LockStoreException e = catchThrowableOfType(
                         LockStoreException.class, () -> backend.acquire(claim("a"), Duration.ZERO));

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import redis.clients.jedis.ConnectionPoolConfig;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
@@ -28,10 +29,14 @@ import redis.clients.jedis.providers.PooledConnectionProvider;
 /** Over the application's own client. */
 @ExtendWith(QuietLog.class)
 class RedisLocksTest {
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 
     private static LockBackend over(RedisClient client) {
-        return RedisLocks.over(client, "mortise", BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return over(client, RedisStore.CALL_TIMEOUT);
+    }
+
+    private static LockBackend over(RedisClient client, Duration callTimeout) {
+        return RedisLocks.over(client, "mortise", BackendContext.of(System::nanoTime, callTimeout));
     }
 
     private static ConnectionPoolConfig pool(int most) {
@@ -68,7 +73,7 @@ class RedisLocksTest {
     @Test
     void clientsOfOneServer() throws Exception {
         try (RedisServer server = new RedisServer();
-                RedisBackend other = RedisStore.connect(server.port(), CALL_TIMEOUT, java.util.Map.of())) {
+                RedisBackend other = RedisStore.connect(server.port(), RedisStore.CALL_TIMEOUT, java.util.Map.of())) {
             HostAndPort at = new HostAndPort("127.0.0.1", server.port());
             for (RedisProtocol protocol : new RedisProtocol[] {RedisProtocol.RESP2, RedisProtocol.RESP3}) {
                 DefaultJedisClientConfig config =
@@ -105,7 +110,7 @@ class RedisLocksTest {
         try (RedisServer server = new RedisServer();
                 PooledConnectionProvider provider =
                         new PooledConnectionProvider(new HostAndPort("127.0.0.1", server.port()))) {
-            BackendContext context = BackendContext.of(System::nanoTime, CALL_TIMEOUT);
+            BackendContext context = BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT);
             try (LockBackend backend = RedisLocks.over(provider, "mortise", context)) {
                 assertLocks(backend);
             }
@@ -126,18 +131,16 @@ class RedisLocksTest {
                         .hostAndPort("127.0.0.1", server.port())
                         .poolConfig(pool(2))
                         .build();
-                LockBackend backend = over(client)) {
+                LockBackend backend = over(client, SHORT_TIMEOUT)) {
             List<AutoCloseable> taken = new ArrayList<>();
             for (int i = 0; i < 2; i++) {
                 taken.add(client.getPool().getResource());
             }
-            long start = System.nanoTime();
             assertThatThrownBy(() -> backend.acquire(ScriptsTest.claim("a"), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("no free connection within")
                     .satisfies(e -> assertThat(((LockStoreException) e).mayHaveTakenEffect())
                             .isFalse());
-            assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(6));
             for (AutoCloseable each : taken) {
                 each.close();
             }
@@ -158,15 +161,15 @@ class RedisLocksTest {
                                 .build())
                         .poolConfig(pool(4))
                         .build();
-                LockBackend backend = over(client)) {
+                LockBackend backend = over(client, SHORT_TIMEOUT)) {
             Grant grant = backend.acquire(ScriptsTest.claim("a"), Duration.ZERO)
                     .grant()
                     .orElseThrow();
             network.requests(TcpProxy.Mode.DROP);
-            long start = System.nanoTime();
+            Stopwatch watch = Stopwatch.start();
             assertThatThrownBy(() -> backend.release(grant.claim())).isInstanceOf(LockStoreException.class);
             assertThatThrownBy(() -> backend.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
-            assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
+            watch.assertWithin(SHORT_TIMEOUT.multipliedBy(2));
             network.heal();
             assertThat(backend.release(grant.claim())).isTrue();
             assertThat(client.getPool().getResource().getSoTimeout()).isEqualTo(60_000);

@@ -4,12 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
@@ -30,6 +29,7 @@ import java.util.logging.Handler;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** URIs, options, and what is looked at when a store is opened. */
 @ExtendWith(QuietLog.class)
@@ -40,7 +40,7 @@ class RedisProviderTest {
 
     private static LockBackend open(String uri, Map<String, String> options) {
         return new RedisProvider()
-                .open(StoreUri.parse(uri, options), BackendContext.of(System::nanoTime, Duration.ofSeconds(1)));
+                .open(StoreUri.parse(uri, options), BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT));
     }
 
     private static void assertBad(String uri, String... says) {

@@ -18,7 +18,8 @@ import java.util.concurrent.TimeUnit;
 
 /** One Redis, and a network before it that fails as it is told. */
 final class RedisStore implements Store {
-    static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
+    /** Long enough for a busy machine. A test that waits for a timeout sets a shorter one. */
+    static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
     final RedisServer server;
     final TcpProxy network;

@@ -4,9 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -24,6 +23,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What the scripts do in the server: commands and keys, counted; formats; what becomes of the tokens. */
 @ExtendWith(QuietLog.class)

@@ -3,7 +3,6 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Seeds;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.BackendContext;
@@ -12,6 +11,7 @@ import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.Protocol;

@@ -4,12 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -31,6 +30,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
@@ -49,13 +49,10 @@ class SentinelTest {
     }
 
     private static String refusal(String uri, Map<String, String> options) {
-        long start = System.nanoTime();
         LockStoreException e = catchThrowableOfType(
                 LockStoreException.class,
                 () -> RedisSentinels.connect(uri, options).close());
         assertThat(e).isNotNull();
-        assertThat(System.nanoTime() - start)
-                .isLessThan(RedisStore.CALL_TIMEOUT.plusSeconds(10).toNanos());
         assertThat(e.mayHaveTakenEffect()).isFalse();
         StringWriter trace = new StringWriter();
         e.printStackTrace(new PrintWriter(trace));

@@ -5,9 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.tck.TcpProxy;
@@ -15,6 +14,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What befalls the server: tokens grow through all of it; exclusion does not, and that is shown. */
 @ExtendWith(QuietLog.class)

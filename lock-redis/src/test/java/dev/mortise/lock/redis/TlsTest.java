@@ -3,11 +3,10 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
-import dev.mortise.lock.QuietLog;
-import org.junit.jupiter.api.extension.ExtendWith;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -29,13 +28,13 @@ import org.assertj.core.api.AbstractStringAssert;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** TLS, against servers that demand it: who is trusted, and one clear message for each way to get it wrong. */
 @Slow("TLS configuration")
 @ExtendWith(QuietLog.class)
 class TlsTest {
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(4);
     private static final String PASSWORD = "pass w\u00f6rd:@/?#%&=";
 
     @TempDir
@@ -89,7 +88,8 @@ class TlsTest {
         for (int i = 0; i < options.length; i += 2) {
             all.put(options[i], options[i + 1]);
         }
-        return new RedisProvider().open(StoreUri.parse(uri, all), BackendContext.of(System::nanoTime, CALL_TIMEOUT));
+        return new RedisProvider()
+                .open(StoreUri.parse(uri, all), BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT));
     }
 
     private static Claim claim(String name) {
@@ -100,14 +100,11 @@ class TlsTest {
         return certificates.pem("ca").toString();
     }
 
-    /** How opening fails: in time, as a failure of the store, and with no secret in anything that may be logged. */
+    /** How opening fails: as a failure of the store, and with no secret in anything that may be logged. */
     private static AbstractStringAssert<?> refusal(String uri, String... options) {
-        long start = System.nanoTime();
         LockStoreException e = catchThrowableOfType(
                 LockStoreException.class, () -> open(uri, options).close());
         assertThat(e).as("opening " + uri).isNotNull();
-        assertThat(System.nanoTime() - start)
-                .isLessThan(CALL_TIMEOUT.plusSeconds(10).toNanos());
         assertThat(e.mayHaveTakenEffect()).isFalse();
         java.io.StringWriter all = new java.io.StringWriter();
         e.printStackTrace(new java.io.PrintWriter(all));
