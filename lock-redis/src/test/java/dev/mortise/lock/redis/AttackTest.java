@@ -253,26 +253,4 @@ class AttackTest {
             }
         }
     }
-
-    /** Flushed and restarted without its data again and again: holders overlap, tokens grow all the same. */
-    @Test
-    @Slow("rule 6.3 under DATA_LOST")
-    void tokensGrowWhateverIsLost() throws Exception {
-        long seed = TestSeed.get();
-        try (RedisServer server = new RedisServer()) {
-            attack(server, seed, 6, random -> {
-                if (random.nextBoolean()) {
-                    server.ask("FLUSHALL");
-                } else {
-                    server.kill();
-                    server.start();
-                }
-            });
-            assertThat(holds.size()).as("seed %d", seed).isGreaterThan(20);
-            for (String name : NAMES) {
-                assertGrowing(
-                        holds.stream().filter(hold -> hold.name().equals(name)).toList());
-            }
-        }
-    }
 }

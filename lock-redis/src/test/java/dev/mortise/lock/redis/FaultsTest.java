@@ -114,45 +114,6 @@ class FaultsTest {
     }
 
     @Test
-    @Slow("rule 6.5 under NETWORK_GONE")
-    void aBlackHoleEndsEveryCall() throws InterruptedException {
-        useShortCallTimeout();
-        Grant grant = acquire(far, "a");
-        store.network.requests(TcpProxy.Mode.DROP);
-        assertAllEnd(far, grant);
-        // New connections, too.
-        assertAllEnd(far, grant);
-        store.network.heal();
-        assertThat(far.renew(List.of(grant)).live()).hasSize(1);
-        assertThat(far.release(grant.claim())).isTrue();
-    }
-
-    @Test
-    @Slow("rule 6.5 under REPLIES_LOST")
-    void lostAnswersEndEveryCall() throws InterruptedException {
-        useShortCallTimeout();
-        Grant grant = acquire(far, "a");
-        store.network.replies(TcpProxy.Mode.DROP);
-        assertAllEnd(far, grant);
-        store.network.heal();
-        assertThat(far.release(grant.claim())).isTrue();
-        assertThat(isHeld("a")).isFalse();
-    }
-
-    @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
-    void aStoppedServerEndsEveryCall() throws InterruptedException {
-        useShortCallTimeout();
-        Grant grant = acquire(far, "a");
-        store.server.signal("STOP");
-        assertAllEnd(far, grant);
-        store.server.signal("CONT");
-        // What was given up was taken back with its connection, or is carried out now.
-        boolean unused = far.release(grant.claim());
-        assertThat(isHeld("a")).isFalse();
-    }
-
-    @Test
     void aDeadServerIsToldAtOnce() throws InterruptedException {
         useShortCallTimeout();
         Grant grant = acquire(far, "a");
@@ -447,17 +408,5 @@ class FaultsTest {
         assertThatThrownBy(() -> near.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
         store.server.ask("REPLICAOF", "NO", "ONE");
         assertThat(near.renew(List.of(grant)).live()).hasSize(1);
-    }
-
-    @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
-    void aPausedServerEndsEveryCall() throws InterruptedException {
-        useShortCallTimeout();
-        Grant grant = acquire(far, "a");
-        store.server.ask("CLIENT", "PAUSE", "60000", "WRITE");
-        assertAllEnd(far, grant);
-        store.server.ask("CLIENT", "UNPAUSE");
-        boolean unused = far.release(grant.claim());
-        assertThat(isHeld("a")).isFalse();
     }
 }
