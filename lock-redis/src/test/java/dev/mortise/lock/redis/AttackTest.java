@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
