@@ -56,7 +56,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     private final Settings settings;
     private final Connections connections;
-    private final Subscriber hints;
+    final Subscriber hints;
     private final Contention contention;
     private final Acquisition acquisition;
     private final RenewalBatch renewal;

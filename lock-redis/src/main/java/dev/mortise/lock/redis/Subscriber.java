@@ -93,6 +93,9 @@ final class Subscriber {
     /** Whether a refusal was told of. For the one thread that runs. */
     private volatile boolean told;
 
+    /** In nanoseconds. Tests lengthen it, so that a poll cannot hide a lost notification. */
+    volatile long pollInterval = POLL;
+
     Subscriber(Connections servers, String prefix, long callTimeout) {
         this.servers = servers;
         this.own = prefix + ":to:" + self;
@@ -265,7 +268,7 @@ final class Subscriber {
     long await(Place place, Deadline wait, long nanos) throws InterruptedException {
         mutex.lock();
         try {
-            long poll = places.size() > 1 ? 2 * POLL : POLL;
+            long poll = places.size() > 1 ? 2 * pollInterval : pollInterval;
             poll += ThreadLocalRandom.current().nextLong(poll / 5);
             long end = System.nanoTime() + Math.min(Math.min(nanos, poll), wait.left());
             while (place.token == 0 && !closed) {

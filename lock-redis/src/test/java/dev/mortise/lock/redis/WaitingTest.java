@@ -12,7 +12,6 @@ import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -44,16 +43,16 @@ class WaitingTest {
     private RedisBackend holder;
 
     /** Does not poll unless a test replaces it, so only a notification or the end of a lease wakes it. */
-    private LockBackend waiter;
+    private RedisBackend waiter;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
 
     @BeforeEach
-    void start() throws Exception {
+    void start() throws InterruptedException {
         store = new RedisStore();
         // The holder is not behind the network that fails.
         holder = RedisStore.connect(store.server.port(), RedisStore.CALL_TIMEOUT, Map.of());
-        waiter = WithoutPolling.connect(store.network.port(), RedisStore.CALL_TIMEOUT);
+        waiter = withoutPolling(RedisStore.CALL_TIMEOUT);
         // So that the server has the scripts, and each run of them is one request.
         holder.release(hold("scripts").claim());
     }
@@ -67,17 +66,21 @@ class WaitingTest {
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
     }
 
-    /** For a test that waits until a call times out. */
-    private void useShortCallTimeout() throws ReflectiveOperationException {
-        waiter.close();
-        waiter = WithoutPolling.connect(store.network.port(), Duration.ofSeconds(3));
+    private RedisBackend withoutPolling(Duration callTimeout) {
+        RedisBackend backend = store.connect(callTimeout);
+        backend.hints.pollInterval = TimeUnit.HOURS.toNanos(1);
+        return backend;
     }
 
-    private RedisBackend usePollingWaiter() {
+    /** For a test that waits until a call times out. */
+    private void useShortCallTimeout() {
         waiter.close();
-        RedisBackend polling = store.connect();
-        waiter = polling;
-        return polling;
+        waiter = withoutPolling(Duration.ofSeconds(3));
+    }
+
+    private void usePollingWaiter() {
+        waiter.close();
+        waiter = store.connect();
     }
 
     private Grant hold(String name) throws InterruptedException {
@@ -815,7 +818,7 @@ class WaitingTest {
     /** Who releases would otherwise be the first to ask, each time that the lock is given to nobody. */
     @Test
     void whoReleasesLetsOthersFirst() throws Exception {
-        RedisBackend polling = usePollingWaiter();
+        usePollingWaiter();
         Grant held = hold("a");
         assertThat(holder.release(held.claim())).isTrue();
         assertThat(holder.letsOthersFirst("a")).isFalse();
@@ -827,7 +830,7 @@ class WaitingTest {
         assertThat(holder.letsOthersFirst("a")).isTrue();
         Grant next = granted(wait);
         assertThat(waiter.release(next.claim())).isTrue();
-        assertThat(polling.letsOthersFirst("a")).isFalse();
+        assertThat(waiter.letsOthersFirst("a")).isFalse();
         // Once; and then all is as it was.
         Grant again = holder.acquire(ScriptsTest.claim("a"), LONG).grant().orElseThrow();
         assertThat(holder.letsOthersFirst("a")).isFalse();
@@ -858,7 +861,7 @@ class WaitingTest {
 
     // ---- Passing on -----------------------------------------------------------------------------------------------
 
-    private Attempt passOn(LockBackend backend, Claim from, Claim to, boolean live) {
+    private Attempt passOn(RedisBackend backend, Claim from, Claim to, boolean live) {
         List<Attempt> passed = new ArrayList<>();
         assertThat(backend.release(from, to, passed::add)).isEqualTo(live);
         return passed.isEmpty() ? null : passed.get(0);
