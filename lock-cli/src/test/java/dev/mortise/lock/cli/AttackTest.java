@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.TestSeed;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -53,7 +54,7 @@ class AttackTest {
 
     @Test
     void atRandomInstants() throws Exception {
-        long seed = Long.getLong("mortise.attack.seed", System.nanoTime());
+        long seed = TestSeed.get();
         long end = System.nanoTime() + LENGTH.toNanos();
         ExecutorService threads = Executors.newFixedThreadPool(AT_A_TIME);
         List<Future<Void>> all = new ArrayList<>();

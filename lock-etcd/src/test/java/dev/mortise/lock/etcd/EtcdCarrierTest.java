@@ -12,6 +12,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -26,13 +27,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -52,6 +53,8 @@ import org.junit.jupiter.api.Test;
  */
 @RealTime
 class EtcdCarrierTest {
+    private static final Random RANDOM = new Random(TestSeed.get());
+
     /** Each as often as it was when it was written. */
     private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
 
@@ -526,7 +529,7 @@ class EtcdCarrierTest {
                         TimeUnit.MILLISECONDS.sleep(300);
                     }
                     way.mend();
-                    TimeUnit.MILLISECONDS.sleep(ThreadLocalRandom.current().nextInt(200));
+                    TimeUnit.MILLISECONDS.sleep(RANDOM.nextInt(200));
                 }
                 // Ten threads with little patience: three grants for each client take a quarter of a minute when all is
                 // well.
@@ -551,7 +554,7 @@ class EtcdCarrierTest {
             await().pollInterval(Duration.ofMillis(2)).until(() -> keys() == 2);
             Thread other = new Thread(
                     () -> {
-                        LockSupport.parkNanos(ThreadLocalRandom.current().nextInt(2_000_000));
+                        LockSupport.parkNanos(RANDOM.nextInt(2_000_000));
                         waiter.interrupt();
                     },
                     "test-interrupt");

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -18,12 +19,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -37,6 +38,8 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** No waiter becomes a second holder in a hand-over, because it sees its own key go before the held one. */
 @RealTime
 class HandoverOrderTest {
+    private static final Random RANDOM = new Random(TestSeed.get());
+
     private static final Duration LEASE = Duration.ofSeconds(60);
     private static final String WATCHERS = "etcd_debugging_mvcc_watcher_total";
 
@@ -165,8 +168,7 @@ class HandoverOrderTest {
             }
             checkToken(grant);
             // One heir is this client, and the other may be any.
-            List<LockBackend> heirs =
-                    List.of(own, all.get(ThreadLocalRandom.current().nextInt(all.size())));
+            List<LockBackend> heirs = List.of(own, all.get(RANDOM.nextInt(all.size())));
             List<Claim> claims = List.of(Holds.claim("lock", LEASE), Holds.claim("lock", LEASE));
             race(grant, heirs, claims);
             held.set(false);

@@ -13,6 +13,7 @@ import dev.mortise.lock.Loss;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.TcpProxy;
@@ -27,7 +28,6 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
@@ -43,6 +43,8 @@ import org.junit.jupiter.api.Test;
 /** One server, and what becomes of sessions, connections and nodes under a lock: lost replies, ends, meddling, interrupts. */
 @RealTime
 class ZooKeeperCarrierTest {
+    private static final Random RANDOM = new Random(TestSeed.get());
+
     private static final Duration LEASE = Duration.ofSeconds(10);
     private static final Duration SHORT = Duration.ofSeconds(1);
     private static final Duration LONGEST = Duration.ofSeconds(30);
@@ -222,7 +224,7 @@ class ZooKeeperCarrierTest {
                     .until(() -> !nodes(claim).isEmpty());
             Thread other = new Thread(
                     () -> {
-                        LockSupport.parkNanos(ThreadLocalRandom.current().nextInt(2_000_000));
+                        LockSupport.parkNanos(RANDOM.nextInt(2_000_000));
                         waiter.interrupt();
                     },
                     "test-interrupt");
@@ -373,7 +375,7 @@ class ZooKeeperCarrierTest {
             try {
                 Hold hold = holds.take(taker.backend, claim, LONGEST)
                         .orElseThrow(() -> new AssertionError("forgotten: " + claim));
-                TimeUnit.MICROSECONDS.sleep(ThreadLocalRandom.current().nextInt(3_000));
+                TimeUnit.MICROSECONDS.sleep(RANDOM.nextInt(3_000));
                 boolean unused = taker.release(hold);
                 count++;
             } catch (LockStoreException e) {
