@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** The server's wall clock is stepped under advisory locks. Tokens survive it, exclusion is not promised. */
+@RealTime
 class AdvisoryClockFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
     private static final Duration DAY = Duration.ofDays(1);

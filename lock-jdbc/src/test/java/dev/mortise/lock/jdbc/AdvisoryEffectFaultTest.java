@@ -8,6 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -39,6 +40,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Calls that fail behind their effect inside the server: what they left is gone within its bound, through the same client
  * too, and nothing is unlocked twice (PG-03, PG-12, PG-13, PG-14, PG-18, HP-01, RT-05, RT-06, RT-17).
  */
+@RealTime
 class AdvisoryEffectFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
     private static final Duration BOUND = LEASE.plusSeconds(2);

@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.Test;
  * A stand-by takes over under load. With a synchronous one nothing is lost, whether the old primary is dead, or lives and is
  * still reached by its clients; with an asynchronous one two can hold a lock, which is not promised, and shown here.
  */
+@RealTime
 class AdvisoryFailoverTest {
     private static final Duration LEASE = Duration.ofSeconds(2);
     private static final List<String> NAMES = List.of("a", "b", "c");

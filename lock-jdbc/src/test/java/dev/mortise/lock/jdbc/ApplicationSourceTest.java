@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.InvocationTargetException;
@@ -37,6 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** {@link JdbcLocks} over the kinds of DataSource that applications have. */
 @ParameterizedClass
 @MethodSource("kinds")
+@RealTime
 class ApplicationSourceTest {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching("POSTGRESQL|MARIADB|MYSQL|H2");

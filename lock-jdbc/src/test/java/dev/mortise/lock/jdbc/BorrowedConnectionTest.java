@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 import com.mchange.v2.c3p0.ComboPooledDataSource;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Path;
@@ -43,6 +44,7 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The application finds its pool's connections as it left them, whatever Mortise did with them. */
+@RealTime
 class BorrowedConnectionTest {
     private static final String TEXT = "C:\\temp\\it's";
 

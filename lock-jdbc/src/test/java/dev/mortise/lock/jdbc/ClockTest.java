@@ -7,6 +7,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -26,6 +27,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** What steps of the database's clock do. */
 @ParameterizedClass
 @MethodSource("kinds")
+@RealTime
 class ClockTest {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");

@@ -4,6 +4,7 @@ import static dev.mortise.lock.jdbc.TestStore.acquire;
 import static dev.mortise.lock.jdbc.TestStore.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -32,6 +33,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Many at once. */
 @ParameterizedClass
 @MethodSource("kinds")
+@RealTime
 class ConcurrencyTest {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -163,6 +164,7 @@ class FileTest {
      */
     @ParameterizedTest
     @ValueSource(strings = {"-wal", "-shm"})
+    @RealTime
     void companionDeleted(String companion) throws Exception {
         LockBackend a = store.client();
         Grant grant = granted(a, claim("n"));

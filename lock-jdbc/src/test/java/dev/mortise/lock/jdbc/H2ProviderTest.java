@@ -13,6 +13,7 @@ import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.BackendProvider;
@@ -110,6 +111,7 @@ class H2ProviderTest {
 
     /** A file in this process: interrupts of threads that lock do not close it for the others, nor hurt what they do. */
     @Test
+    @RealTime
     void interruptsInAFile() throws Exception {
         String file = "jdbc:h2:" + folder.resolve("f") + ";WRITE_DELAY=0";
         Map<String, String> options = Map.of("user", "sa");
@@ -170,6 +172,7 @@ class H2ProviderTest {
 
     /** A wrong password, a setting that H2 does not know, a password twice: said without showing it. */
     @Test
+    @RealTime
     void wrongPassword() {
         open(store.url, Map.of("user", "sa", "password", "right"));
         assertThatThrownBy(() -> open(store.url, Map.of("user", "mallory", "password", "s3cret")))

@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
  * they are made with file attributes and mounts; where that is not possible either, the test says so.
  */
 @DisabledOnOs(OS.WINDOWS)
+@RealTime
 class HostileFolderTest {
     private static final boolean ROOT = "root".equals(System.getProperty("user.name"));
 

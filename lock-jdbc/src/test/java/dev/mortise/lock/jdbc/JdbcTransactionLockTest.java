@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -179,6 +180,7 @@ class JdbcTransactionLockTest {
 
     /** A session that is lost loses what was written under the lock with it; the next one sees all or nothing. */
     @Test
+    @RealTime
     void aLostSessionLosesItsWrites() throws Exception {
         database.execute("CREATE TABLE counter (n INT)", "INSERT INTO counter VALUES (0)");
         // Closed after the test, because a driver may fail to close a killed connection.
@@ -262,6 +264,7 @@ class JdbcTransactionLockTest {
 
     /** Not shorter than the patience, and then the transaction is as before; in time if the lock comes free. */
     @Test
+    @RealTime
     void patience() throws Exception {
         for (boolean known : new boolean[] {false, true}) {
             String name = "known " + known;
@@ -295,6 +298,7 @@ class JdbcTransactionLockTest {
 
     /** A wait that lasts longer than the slices in which it is done. */
     @Test
+    @RealTime
     void longWait() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -314,6 +318,7 @@ class JdbcTransactionLockTest {
 
     /** The caller's own limits do not end the wait, and are the caller's again, whether it got the lock or not (PG-12). */
     @Test
+    @RealTime
     void settingsAreGivenBack() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -360,6 +365,7 @@ class JdbcTransactionLockTest {
 
     /** Different names do not wait for each other, also such as differ in case only, and new ones between others (MY-gap). */
     @Test
+    @RealTime
     void namesAreApart() throws Exception {
         List<String> names = List.of(
                 "m",
@@ -443,6 +449,7 @@ class JdbcTransactionLockTest {
 
     /** An interrupt ends the wait, leaves no trace in the transaction, and nobody in the queue. */
     @Test
+    @RealTime
     void interrupt() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -593,6 +600,7 @@ class JdbcTransactionLockTest {
      * step is done once, by one of them.
      */
     @Test
+    @RealTime
     void schemaMigration() throws Exception {
         database.execute(
                 "CREATE TABLE schema_version (version INT)",

@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.nio.file.Path;
@@ -114,6 +115,7 @@ class LockTableTest {
     }
 
     @Test
+    @RealTime
     void tokensGrowAcrossPruning() {
         LockBackend client = store.client();
         Grant before = granted(client, claim("a"));

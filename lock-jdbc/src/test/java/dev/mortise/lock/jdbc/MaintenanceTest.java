@@ -11,6 +11,7 @@ import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -33,6 +34,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Changes that an administrator makes while clients run. */
+@RealTime
 class MaintenanceTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 

@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -224,6 +225,7 @@ class MariaDbAdvisoryTest {
     /** The whole patience is waited, in fractions of seconds (MY-06); then nothing is left of it. */
     @ParameterizedTest
     @ValueSource(longs = {200, 1_200})
+    @RealTime
     void patience(long millis) throws Exception {
         granted(client, claim("n"));
         Claim claim = claim("n");
@@ -272,6 +274,7 @@ class MariaDbAdvisoryTest {
      * next one is in within the lease and two, also if it looks once and has no patience (MY-04).
      */
     @Test
+    @RealTime
     void cutOff() throws Exception {
         try (TcpProxy way = new TcpProxy(server.port())) {
             LockBackend far = store.opened(new MariaDbProvider()
@@ -326,6 +329,7 @@ class MariaDbAdvisoryTest {
 
     /** The server is killed with SIGKILL, ten times: what is held stays held, no token repeats or falls. */
     @Test
+    @RealTime
     void crashes() throws Exception {
         Map<String, Long> last = new HashMap<>();
         LockBackend patient = store.client();

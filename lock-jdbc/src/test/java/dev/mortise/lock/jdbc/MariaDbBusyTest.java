@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.mariadb.jdbc.MariaDbDataSource;
 
 /** The shared cases on MariaDB, and statements and sessions that are killed. */
+@RealTime
 class MariaDbBusyTest extends ServerBusySuite<MariaDbStore> {
     MariaDbBusyTest() {
         super(new MariaDbStore(), "INNODB_TRX");

@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -122,6 +123,7 @@ class MariaDbSettingsTest {
                 "big_tables=1",
                 "optimizer_switch='derived_merge=off,materialization=off'"
             })
+    @RealTime
     void sessions(String setting) {
         LockBackend client = open("?sessionVariables=" + setting, "table");
         works(client);

@@ -14,7 +14,7 @@ final class MySql {
 
     private MySql() {}
 
-    /** The values, without those for MySQL in plain {@code ./verify}, which announces that it leaves them out. */
+    /** The values, without those for MySQL in the two CI tiers, which announce that they leave them out. */
     static <E extends Enum<E>> Stream<E> ifInTier(Stream<E> kinds) {
         return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || !Boolean.getBoolean("mortise.skip-mysql"));
     }

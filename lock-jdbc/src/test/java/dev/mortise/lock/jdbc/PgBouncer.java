@@ -50,7 +50,7 @@ final class PgBouncer implements AutoCloseable {
                 return each;
             }
         }
-        throw new AssertionError("PgBouncer is not installed. Run ./verify, or this line:"
+        throw new AssertionError("PgBouncer is not installed. Run ./verify --faults, or this line:"
                 + " sudo apt-get install -y --no-install-recommends pgbouncer");
     }
 

@@ -8,6 +8,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -166,6 +167,7 @@ class PostgresAdvisoryStatementsTest {
 
     /** Sessions are used again: a hundred locks one after the other need one, and claims side by side one each. */
     @Test
+    @RealTime
     void sessions() throws Exception {
         for (int i = 0; i < 100; i++) {
             Claim claim = claim("n" + i, Duration.ofSeconds(i % 2 == 0 ? 30 : 60));

@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
@@ -152,6 +153,7 @@ class PostgresAdvisoryTest {
 
     /** The holder's session is ended: nobody else gets in, and the holder goes on with its token, and with the key. */
     @Test
+    @RealTime
     void holderOutlivesItsSession() {
         Claim claim = claim("n");
         Stopwatch watch = Stopwatch.start();
@@ -179,6 +181,7 @@ class PostgresAdvisoryTest {
      * often the holder renews it without a key, and its own session is not idle meanwhile.
      */
     @Test
+    @RealTime
     void waiterWithTheKeyWaitsForTheRow() throws Exception {
         Duration lease = Duration.ofSeconds(4);
         Claim held = claim("n", lease);
@@ -206,6 +209,7 @@ class PostgresAdvisoryTest {
 
     /** Two orphans in a row, with unequal leases: each is waited out to its own end, and not longer. */
     @Test
+    @RealTime
     void orphansInARow() throws Exception {
         long token = 0;
         for (Duration lease : List.of(Duration.ofMillis(1200), Duration.ofMillis(600), Duration.ofMillis(900))) {
@@ -368,6 +372,7 @@ class PostgresAdvisoryTest {
 
     /** A wait is as long as the patience, whatever the call timeout and the role's own limits are, on one session. */
     @Test
+    @RealTime
     void waitIsNotCutShort() throws Exception {
         String role = store.role(true, "statement_timeout = '300ms'", "lock_timeout = '200ms'");
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
@@ -389,6 +394,7 @@ class PostgresAdvisoryTest {
 
     /** The patience ends in the queue: refused, with nothing left in it. */
     @Test
+    @RealTime
     void patienceEnds() throws Exception {
         granted(client, claim("n"));
         for (int i = 0; i < 3; i++) {
@@ -405,6 +411,7 @@ class PostgresAdvisoryTest {
 
     /** An interrupt in the queue ends the wait; the server forgets the waiter, and the next one in it gets the lock. */
     @Test
+    @RealTime
     void interrupt() throws Exception {
         Claim held = claim("n");
         granted(client, held);
@@ -480,6 +487,7 @@ class PostgresAdvisoryTest {
 
     /** The server has no connection left for the role: said so, within the patience and the call timeout. */
     @Test
+    @RealTime
     void serverIsFull() throws Exception {
         String role = store.role(true);
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
@@ -537,6 +545,7 @@ class PostgresAdvisoryTest {
 
     /** Its row is locked by somebody else: no grant, and the key is free again, also through the same client. */
     @Test
+    @RealTime
     void rowLockedFromOutside() throws Exception {
         Claim before = claim("n");
         granted(client, before);
@@ -583,6 +592,7 @@ class PostgresAdvisoryTest {
      * grow, and in the end nobody has a key, and every name is free.
      */
     @Test
+    @RealTime
     void cancelsAtRandomInstants() throws Exception {
         String role = store.role(true, "default_transaction_isolation = 'serializable'");
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);

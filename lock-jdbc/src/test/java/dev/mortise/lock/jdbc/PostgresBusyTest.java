@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.postgresql.ds.PGSimpleDataSource;
 
 /** The shared cases on PostgreSQL, and its deadlocks, cancellations and statement timeout. */
+@RealTime
 class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
     PostgresBusyTest() {
         super(new PostgresStore(), "pg_stat_activity");

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
@@ -171,6 +172,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
 
     /** A server that may lose what it has committed promises less; a replica is refused, with the way to the primary. */
     @Test
+    @RealTime
     void serversThatCannotKeepIt() throws Exception {
         try (PostgresServer server = new PostgresServer("wal_level=replica", "fsync=off");
                 PostgresStore table = new PostgresStore(server, "table");

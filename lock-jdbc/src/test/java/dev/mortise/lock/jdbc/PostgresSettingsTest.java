@@ -13,6 +13,7 @@ import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -131,6 +132,7 @@ class PostgresSettingsTest {
                 "enable_nestloop = off",
                 "enable_indexscan = off"
             })
+    @RealTime
     void roles(String setting) throws Exception {
         LockBackend client = store.client(role(setting), CALL_TIMEOUT);
         assertThat(client.guarantees()).isSameAs(PostgresDialect.GUARANTEES);
@@ -140,6 +142,7 @@ class PostgresSettingsTest {
 
     /** Longer than a session goes untried here, and longer than this machine may take between two statements. */
     @Test
+    @RealTime
     void sessionsThatTheServerEnds() throws Exception {
         String role = role("idle_session_timeout = '3s'");
         LockBackend client = store.client(role, CALL_TIMEOUT);

@@ -7,6 +7,7 @@ import static dev.mortise.lock.jdbc.TestStore.context;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -99,6 +100,7 @@ class PostgresStatementsTest {
 
     /** A thousand leases are renewed in one statement. */
     @Test
+    @RealTime
     void renewals() throws Exception {
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
@@ -141,6 +143,7 @@ class PostgresStatementsTest {
 
     /** Over the application's DataSource it is the same; with another isolation, one more statement in the same request. */
     @Test
+    @RealTime
     void overADataSource() throws Exception {
         PGSimpleDataSource dataSource = new PGSimpleDataSource();
         dataSource.setUrl(store.server.url());

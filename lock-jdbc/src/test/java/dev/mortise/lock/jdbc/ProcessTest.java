@@ -5,6 +5,7 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -28,6 +29,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 @EnumSource(
         value = TestStore.Kind.class,
         names = {"SQLITE", "POSTGRESQL", "POSTGRESQL_ADVISORY", "MARIADB_ADVISORY"})
+@RealTime
 class ProcessTest {
     @Parameter
     TestStore.Kind kind;

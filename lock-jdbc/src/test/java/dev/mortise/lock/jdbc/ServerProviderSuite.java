@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -74,6 +75,7 @@ abstract class ServerProviderSuite<S extends ServerStore> {
 
     /** A refused login gives one message, and neither it nor its causes reveal the user or the password. */
     @Test
+    @RealTime
     void wrongPassword() {
         String user = createUser();
         for (Map<String, String> options : List.of(
@@ -94,6 +96,7 @@ abstract class ServerProviderSuite<S extends ServerStore> {
 
     /** Connecting to a server that never responds fails after the call timeout. */
     @Test
+    @RealTime
     void silentServer() throws IOException {
         Duration callTimeout = Duration.ofMillis(400);
         try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {

@@ -7,6 +7,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -73,6 +74,7 @@ class StatementsTest {
 
     /** A thousand renewals are one statement; so few kinds of statement are prepared that they can all be kept. */
     @Test
+    @RealTime
     void renewals() {
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
@@ -139,6 +141,7 @@ class StatementsTest {
 
     /** What is remembered of names does not grow with them (XB-01, XB-09). */
     @Test
+    @RealTime
     void nothingGrowsPerName() throws Exception {
         LockBackend holder = store.client();
         for (int i = 0; i < 1200; i++) {

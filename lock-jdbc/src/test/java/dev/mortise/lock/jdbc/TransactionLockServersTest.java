@@ -5,6 +5,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.sql.Connection;
@@ -82,6 +83,7 @@ class TransactionLockServersTest {
 
     /** A role without any right has it: a migration may come before all tables. On a replica it would exclude nobody. */
     @Test
+    @RealTime
     void rightsAndReplicas() throws Exception {
         String[] settings = {"wal_level=replica", "max_wal_senders=4"};
         try (PostgresServer primary = new PostgresServer(settings)) {
@@ -104,6 +106,7 @@ class TransactionLockServersTest {
      * lock must come first.
      */
     @Test
+    @RealTime
     void mariaDb() throws Exception {
         try (MariaDbServer server = new MariaDbServer("--innodb-rollback-on-timeout=1")) {
             server.sql(

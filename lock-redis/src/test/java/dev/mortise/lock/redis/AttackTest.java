@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * that is stopped for moments: for some seconds, from a seed that is told. Nobody looks at a clock of the server.
  */
 @ExtendWith(QuietLog.class)
+@RealTime
 class AttackTest {
     private static final Duration LEASE = Duration.ofMillis(400);
     private static final Duration CALL_TIMEOUT = Duration.ofMillis(300);

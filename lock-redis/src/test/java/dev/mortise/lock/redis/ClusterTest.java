@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
@@ -39,6 +40,7 @@ import redis.clients.jedis.providers.ClusterConnectionProvider;
 
 /** Locks in a Cluster: each name at one of its masters, wherever that is at the moment. */
 @ExtendWith(QuietLog.class)
+@RealTime
 class ClusterTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(3);

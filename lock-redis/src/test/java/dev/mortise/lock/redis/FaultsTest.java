@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -37,6 +38,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** The network, the server and the caller fail at every place: calls end, and nothing is lost track of. */
 @ExtendWith(QuietLog.class)
+@RealTime
 class FaultsTest {
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 

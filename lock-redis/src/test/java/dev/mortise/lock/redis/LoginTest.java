@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
@@ -27,6 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** A user with exactly the rights that the page prints, and passwords in files. */
 @ExtendWith(QuietLog.class)
+@RealTime
 class LoginTest {
     private static final Duration SOON = Duration.ofSeconds(30);
 

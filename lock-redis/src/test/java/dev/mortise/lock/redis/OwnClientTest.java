@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -81,6 +82,7 @@ class OwnClientTest {
 
     /** Nobody waits for a connection longer than a call does: each that is given back is the application's. */
     @Test
+    @RealTime
     void anExhaustedPoolIsNotDrained() throws Exception {
         try (RedisClient client = client(1, Duration.ofSeconds(-1));
                 LockBackend backend = over(client, SHORT_TIMEOUT)) {
@@ -110,6 +112,7 @@ class OwnClientTest {
 
     /** Whoever gave up waiting for it has gone; it is the pool's all the same. */
     @Test
+    @RealTime
     void aConnectionThatComesTooLateIsGivenBack() throws Exception {
         try (RedisClient client = client(8, Duration.ofSeconds(10))) {
             Semaphore slow = new Semaphore(1_000);

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
@@ -151,6 +152,7 @@ class RedisLocksTest {
 
     /** Its own timeouts are far longer than ours. */
     @Test
+    @RealTime
     void aBlackHoleEndsTheCall() throws Exception {
         try (RedisServer server = new RedisServer();
                 TcpProxy network = new TcpProxy(server.port());

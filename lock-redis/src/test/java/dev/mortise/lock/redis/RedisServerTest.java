@@ -3,12 +3,14 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.RealTime;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** The tests' own tool does what the tests believe. */
+@RealTime
 class RedisServerTest {
     @Test
     void startsAgainWithWhatIsLeft() {

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -182,6 +183,7 @@ class RightsTest {
 
     /** An idle connection is tried before it is used; that a user may not ask is an answer, too. */
     @Test
+    @RealTime
     void theRightToPingIsNotNeeded() throws Exception {
         user("least", "secret", without("+ping"));
         try (LockBackend backend = least()) {

@@ -9,6 +9,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -37,6 +38,7 @@ import redis.clients.jedis.providers.SentineledConnectionProvider;
 
 /** Locks at the master that Sentinel names, also when it becomes another. */
 @ExtendWith(QuietLog.class)
+@RealTime
 class SentinelTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.tck.TcpProxy;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What befalls the server: tokens grow through all of it; exclusion does not, and that is shown. */
 @ExtendWith(QuietLog.class)
+@RealTime
 class SurvivalTest {
     private static Grant acquire(RedisBackend backend) throws InterruptedException {
         return backend.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant().orElseThrow();

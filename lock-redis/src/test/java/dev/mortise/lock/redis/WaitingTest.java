@@ -8,6 +8,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -161,6 +162,7 @@ class WaitingTest {
     }
 
     @Test
+    @RealTime
     void waitersShareASubscriptionAndPollSeldom() throws Exception {
         usePollingWaiter();
         store.server.ask("CONFIG", "RESETSTAT");
@@ -197,6 +199,7 @@ class WaitingTest {
     }
 
     @Test
+    @RealTime
     void theConnectionIsGivenUpWhenNobodyWaits() throws Exception {
         Grant held = hold("a");
         waitInVain("a");
@@ -287,6 +290,7 @@ class WaitingTest {
 
     /** The key is deleted, or the message of its release is lost. */
     @Test
+    @RealTime
     void aMissingNotificationCostsSecondsNotALease() throws Exception {
         usePollingWaiter();
         hold("deleted", Duration.ofMinutes(5));
@@ -435,6 +439,7 @@ class WaitingTest {
 
     /** A user without the right to subscribe waits all the same: the engine asks again and again. */
     @Test
+    @RealTime
     void whoMayNotSubscribeIsToldToComeBack() throws Exception {
         store.server.ask("ACL", "SETUSER", "poor", "on", ">secret", "~mortise:*", "+@all", "resetchannels");
         try (RedisBackend poor = RedisStore.connect(
@@ -597,6 +602,7 @@ class WaitingTest {
 
     /** Who finds the line full comes back by himself, long before the lease would end. */
     @Test
+    @RealTime
     void aFullLineIsNoEnd() throws Exception {
         usePollingWaiter();
         hold("a");
@@ -610,6 +616,7 @@ class WaitingTest {
 
     /** Patience ends at the very moment of the release: he has it, or nothing of him is left. */
     @Test
+    @RealTime
     void aReleaseAtTheEndOfPatienceIsNotLost() throws Exception {
         hold("keep");
         waitInVain("keep");
@@ -714,6 +721,7 @@ class WaitingTest {
 
     /** A question that would have put him in line arrives after his release. */
     @Test
+    @RealTime
     void aLateQuestionStandsInNoLine() throws Exception {
         useShortCallTimeout();
         Grant held = hold("a");
@@ -731,6 +739,7 @@ class WaitingTest {
 
     /** He was given the lock while another question of his is on its way: that takes nothing after his release. */
     @Test
+    @RealTime
     void aLateQuestionOfWhoWasGivenItTakesNothing() throws Exception {
         useShortCallTimeout();
         Grant held = hold("a");
@@ -1020,6 +1029,7 @@ class WaitingTest {
 
     /** Nothing is known of either: both are released again, and nothing stays. */
     @Test
+    @RealTime
     void aLostAnswerIsOfBoth() throws Exception {
         useShortCallTimeout();
         Grant held =
