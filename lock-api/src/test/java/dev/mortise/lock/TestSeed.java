@@ -14,12 +14,9 @@ import net.jqwik.api.lifecycle.PropertyLifecycleContext;
  * -Dmortise.seed}. It is printed at its first use.
  */
 public final class TestSeed {
-    private static final Long REQUESTED = requested();
-    private static final long SEED = REQUESTED != null
-            ? REQUESTED
-            : Boolean.getBoolean("mortise.thorough")
-                    ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE)
-                    : 1;
+    private static final long SEED = Long.getLong(
+            "mortise.seed",
+            Boolean.getBoolean("mortise.thorough") ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1);
 
     static {
         System.out.println("Test seed: -Dmortise.seed=" + SEED);
@@ -31,14 +28,9 @@ public final class TestSeed {
         return SEED;
     }
 
-    private static Long requested() {
-        String text = System.getProperty("mortise.seed");
-        return text == null ? null : Long.valueOf(text);
-    }
-
     /**
-     * Seeds every jqwik property; jqwik finds this hook as a service in all modules. A property keeps a seed of its own
-     * unless {@code -Dmortise.seed} is set. The report of a failed property shows the seed that it used.
+     * Seeds every jqwik property that has no seed of its own; jqwik finds this hook as a service in all modules. The report
+     * of a failed property shows the seed that it used.
      */
     public static final class Hook implements AroundPropertyHook {
         @Override
@@ -49,7 +41,7 @@ public final class TestSeed {
         @Override
         public PropertyExecutionResult aroundProperty(PropertyLifecycleContext context, PropertyExecutor property) {
             PropertyAttributes attributes = context.attributes();
-            if (REQUESTED != null || attributes.seed().isEmpty()) {
+            if (attributes.seed().isEmpty()) {
                 attributes.setSeed(String.valueOf(SEED));
             }
             // The default mode would first replay a sample from the database of earlier failures.
