@@ -98,6 +98,8 @@
         <configuration>
           <!-- Maven's own JVM ignores the option below. -->
           <fork>true</fork>
+          <!-- Without `release`, the plugin fails to create that class and prints a stack trace. -->
+          <createMissingPackageInfoClass>false</createMissingPackageInfoClass>
           <compilerArgs combine.children="append">
             <!-- Or sun.misc.Signal, which alone tells INT from TERM, is a warning that nothing else silences. -->
             <arg>-XDignore.symbol.file</arg>
