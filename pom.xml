@@ -756,7 +756,7 @@
               <skip>${mortise.skip-javadoc}</skip>
               <doclint>reference</doclint>
               <detectOfflineLinks>false</detectOfflineLinks>
-              <excludePackageNames>dev.mortise.lock.internal</excludePackageNames>
+              <excludePackageNames>*.internal:*.internal.*</excludePackageNames>
               <legacyMode>${mortise.javadoc-on-class-path}</legacyMode>
               <quiet>true</quiet>
             </configuration>

@@ -158,7 +158,7 @@ public final class PublicApi {
     }
 
     private static boolean isPublished(Class<?> type) {
-        return !type.getPackageName().endsWith(".internal")
+        return !(type.getPackageName() + ".").contains(".internal.")
                 && !type.isAnonymousClass()
                 && !type.isLocalClass()
                 && isVisible(type.getModifiers(), type)
