@@ -14,14 +14,12 @@ final class Acquisition {
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
-    private final Numbers numbers;
     private final Release release;
 
-    Acquisition(Settings settings, Sessions sessions, Claims claims, Numbers numbers, Release release) {
+    Acquisition(Settings settings, Sessions sessions, Claims claims, Release release) {
         this.settings = settings;
         this.sessions = sessions;
         this.claims = claims;
-        this.numbers = numbers;
         this.release = release;
     }
 
@@ -45,7 +43,7 @@ final class Acquisition {
 
     private Attempt run(ClaimState state, long lease, Deadline end) throws StoreFailure, InterruptedException {
         Deadline limit = Deadline.after(settings.callTimeout());
-        QueueEntry entry = new QueueEntry(settings, sessions, numbers, state, lease, limit);
+        QueueEntry entry = new QueueEntry(settings, sessions, state, lease, limit);
         QueueWait wait = new QueueWait(settings, sessions, claims, release, entry, end, limit);
         boolean withdraw = true;
         try {

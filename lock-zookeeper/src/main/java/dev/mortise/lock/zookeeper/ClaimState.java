@@ -29,9 +29,6 @@ final class ClaimState {
     private long token;
     private boolean granted;
 
-    /** Lets the next claim infer that it is alone, once this node is deleted; null if it cannot. */
-    private Numbers.@Nullable Last last;
-
     /** Whether an acquire is in progress. */
     private boolean busy = true;
 
@@ -173,7 +170,6 @@ final class ClaimState {
         unanswered = false;
         hasEnd = false;
         passed = null;
-        last = null;
     }
 
     synchronized void setNode(String path) {
@@ -229,10 +225,9 @@ final class ClaimState {
         return result;
     }
 
-    synchronized Grant grant(Numbers.@Nullable Last last, long since, long length) throws StoreFailure {
+    synchronized Grant grant(long since, long length) throws StoreFailure {
         requireNotOver();
         granted = true;
-        this.last = last;
         endsAt(ownEnd(since, length));
         return claim.granted(Duration.ofNanos(length), token, since);
     }
@@ -260,15 +255,11 @@ final class ClaimState {
         removing = true;
     }
 
-    synchronized void endRemoval(boolean deleted, int code, Numbers numbers) {
+    synchronized void endRemoval(boolean deleted, int code) {
         removing = false;
         unanswered |= code == Code.CONNECTIONLOSS.intValue();
         // A node that is missing after an unanswered delete was removed by that delete.
         removed |= deleted || (unanswered && code == Code.NONODE.intValue());
-        if (deleted && last != null) {
-            numbers.put(container, last);
-            last = null;
-        }
     }
 
     private void requireNotOver() throws StoreFailure {

@@ -88,13 +88,6 @@ class Connector {
         return hosts.get();
     }
 
-    /** Whether ZooKeeper's client gives up by itself, in that time, a request that somebody waits for inside of it. */
-    boolean givesUpWithin(long millis) {
-        long limit = config.getLong(
-                ZKClientConfig.ZOOKEEPER_REQUEST_TIMEOUT, ZKClientConfig.ZOOKEEPER_REQUEST_TIMEOUT_DEFAULT);
-        return limit > 0 && limit <= millis;
-    }
-
     /** Begins a session. Does not wait for it. */
     ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
         ZooKeeper handle = new ZooKeeper(hosts.get(), timeoutMillis, watcher, false, provider, config);

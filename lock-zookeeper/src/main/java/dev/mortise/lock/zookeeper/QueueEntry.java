@@ -19,23 +19,18 @@ import org.jspecify.annotations.Nullable;
 final class QueueEntry {
     private List<String> queue = List.of();
 
-    /** What the next claim may infer from this node if it is alone in the queue; null if unknown. */
-    private Numbers.@Nullable Last asLast;
-
     /** The send time of the request that last showed the node alive. A grant counts from no later than this. */
     private long sent;
 
     private final Settings settings;
     private final Sessions sessions;
-    private final Numbers numbers;
     private final ClaimState state;
     private final long lease;
     private final Deadline limit;
 
-    QueueEntry(Settings settings, Sessions sessions, Numbers numbers, ClaimState state, long lease, Deadline limit) {
+    QueueEntry(Settings settings, Sessions sessions, ClaimState state, long lease, Deadline limit) {
         this.settings = settings;
         this.sessions = sessions;
-        this.numbers = numbers;
         this.state = state;
         this.lease = lease;
         this.limit = limit;
@@ -51,25 +46,14 @@ final class QueueEntry {
 
     boolean takePlace(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(lease, state.pathBytes(), until);
-        Numbers.Last last = numbers.take(state.container());
-        // If the last claim's sequence number showed that it was alone, try without a listing.
-        boolean alone = last != null
-                && last.followed()
-                && last.connection() == session.link().connection();
-        CompletableFuture<Reply> create = null;
-        CompletableFuture<Reply> list = null;
+        CompletableFuture<Reply> create;
+        CompletableFuture<Reply> list;
         synchronized (state) {
             state.joinSession(session);
-            if (!alone || !settings.here()) {
-                create = session.create(state.prefix(), state.data());
-            }
-            if (!alone) {
-                list = session.children(state.container());
-            }
+            create = session.create(state.prefix(), state.data());
+            list = session.children(state.container());
         }
-        Reply made = create == null
-                ? session.createHere(state.prefix(), state.data())
-                : sessions.answer(session, create, until);
+        Reply made = sessions.answer(session, create, until);
         for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
             if (i > 100 || until.isOver()) {
                 throw Failures.answered(made.code(), state.container());
@@ -111,17 +95,8 @@ final class QueueEntry {
         if (!isOurs(session, stat)) {
             return false;
         }
-        long czxid = stat == null ? 0 : stat.getCzxid();
-        state.confirmToken(czxid);
-        String own = StoredLayout.last(path);
-        long number = StoredLayout.number(own);
-        boolean follows = last != null && last.isFollowedBy(number, czxid, made.connection());
-        asLast = new Numbers.Last(number, czxid, made.connection(), follows);
-        if (follows) {
-            queue = List.of(own);
-            return true;
-        }
-        Reply children = sessions.answer(session, list == null ? session.children(state.container()) : list, until);
+        state.confirmToken(stat == null ? 0 : stat.getCzxid());
+        Reply children = sessions.answer(session, list, until);
         if (children.isToBeSentAgain()) {
             children = sessions.again(session, () -> session.children(state.container()), until);
         }
@@ -143,7 +118,6 @@ final class QueueEntry {
     /** Forgets the node, which no longer exists. */
     void leave() {
         state.reset();
-        asLast = null;
     }
 
     /** Finds the node by its owner after a lost response. */
@@ -245,13 +219,12 @@ final class QueueEntry {
     void knownFirst(String own) {
         sent = settings.context().nanoTime();
         queue = List.of(own);
-        asLast = null; // The nodes behind this one are unknown.
     }
 
     Grant granted(Session session) throws StoreFailure {
         long length = session.grantedLease();
         long since = session.proof().promise(sent, length);
-        return state.grant(queue.size() == 1 ? asLast : null, since, length);
+        return state.grant(since, length);
     }
 
     private boolean isOurs(Session session, @Nullable Stat stat) {

@@ -19,13 +19,11 @@ final class Release {
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
-    private final Numbers numbers;
 
-    Release(Settings settings, Sessions sessions, Claims claims, Numbers numbers) {
+    Release(Settings settings, Sessions sessions, Claims claims) {
         this.settings = settings;
         this.sessions = sessions;
         this.claims = claims;
-        this.numbers = numbers;
     }
 
     /**
@@ -47,15 +45,12 @@ final class Release {
         boolean live = state.markOver();
         Deadline limit = Deadline.after(settings.callTimeout());
         boolean interrupted = false;
-        boolean first = true;
         StoreFailure trouble = null;
         try {
             while (true) {
                 try {
                     sessions.requireOpen();
-                    boolean waits = settings.here() && first;
-                    first = false;
-                    Removal removal = tryToRemove(state, limit, waits);
+                    Removal removal = tryToRemove(state, limit);
                     if (removal != null && removal.known) {
                         synchronized (state) {
                             if (!state.isBusy()) {
@@ -109,7 +104,7 @@ final class Release {
     /** Tries until the limit. */
     boolean removed(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
         while (true) {
-            Removal removal = tryToRemove(state, limit, false);
+            Removal removal = tryToRemove(state, limit);
             if (removal != null && removal.known) {
                 if (dropped) {
                     claims.drop(state);
@@ -125,14 +120,14 @@ final class Release {
 
     /** Sends one attempt, and does not wait for it. */
     void removeInBackground(ClaimState state) {
-        Object unused = remove(state, false);
+        Object unused = remove(state);
     }
 
-    private @Nullable Removal tryToRemove(ClaimState state, Deadline limit, boolean waits) throws InterruptedException {
+    private @Nullable Removal tryToRemove(ClaimState state, Deadline limit) throws InterruptedException {
         long asked = settings.context().nanoTime();
         Session session = state.session();
         try {
-            return limit.get(remove(state, waits));
+            return limit.get(remove(state));
         } catch (TimeoutException e) {
             if (session != null) {
                 session.link().kick(asked);
@@ -157,12 +152,8 @@ final class Release {
         }
     }
 
-    /**
-     * Deletes the claim's nodes, ordered after all earlier requests for it.
-     *
-     * @param waits whether the calling thread may block for the response
-     */
-    private CompletableFuture<Removal> remove(ClaimState state, boolean waits) {
+    /** Deletes the claim's nodes, ordered after all earlier requests for it. */
+    private CompletableFuture<Removal> remove(ClaimState state) {
         Session session;
         String path;
         synchronized (state) {
@@ -177,15 +168,14 @@ final class Release {
             state.beginRemoval();
         }
         CompletableFuture<Removal> removal = path != null
-                ? delete(state, session, path, claims.acquiring(state.container()), waits)
+                ? delete(state, session, path, claims.acquiring(state.container()))
                         .thenApply(reply -> removal(reply, session))
                 : removeByName(state, session);
         return removal.whenComplete((result, failure) -> {
             synchronized (state) {
                 state.endRemoval(
                         result != null && result.deleted,
-                        result == null ? Code.CONNECTIONLOSS.intValue() : result.code,
-                        numbers);
+                        result == null ? Code.CONNECTIONLOSS.intValue() : result.code);
                 if (result != null && result.known && !state.isBusy()) {
                     claims.drop(state);
                 }
@@ -195,21 +185,11 @@ final class Release {
 
     /** Deletes the node, and informs the local waiter {@code next}, if any. */
     private static CompletableFuture<Reply> delete(
-            ClaimState state, Session session, String path, @Nullable ClaimState next, boolean waits) {
+            ClaimState state, Session session, String path, @Nullable ClaimState next) {
         if (next != null && next != state) {
             return next.deletePredecessor(session, path);
         }
-        return waits ? deleteHere(session, path) : session.delete(path);
-    }
-
-    /** A blocking delete. An interrupt counts as a lost connection. */
-    private static CompletableFuture<Reply> deleteHere(Session session, String path) {
-        try {
-            return CompletableFuture.completedFuture(session.deleteHere(path));
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return CompletableFuture.completedFuture(Reply.lost());
-        }
+        return session.delete(path);
     }
 
     private static Removal removal(Reply reply, Session session) {

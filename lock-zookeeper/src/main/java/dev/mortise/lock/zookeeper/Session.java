@@ -13,7 +13,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 import org.apache.zookeeper.CreateMode;
-import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.Op;
 import org.apache.zookeeper.OpResult;
@@ -34,22 +33,15 @@ final class Session {
      * What the server said.
      *
      * @param sent when it was asked, before the send
-     * @param connection over which it came; 0 if that is not certain
      * @param path of a node that was made
      */
     record Reply(
             int code,
             long sent,
-            long connection,
             @Nullable String path,
             @Nullable Stat stat,
             List<String> children,
             String data) {
-        /** Of a request of which nobody knows what came. */
-        static Reply lost() {
-            return new Reply(Code.CONNECTIONLOSS.intValue(), 0, 0, null, null, List.of(), "");
-        }
-
         boolean is(Code what) {
             return code == what.intValue();
         }
@@ -157,7 +149,6 @@ final class Session {
         final CompletableFuture<Reply> reply = new CompletableFuture<>();
         private final boolean write;
         final long at = ticker.getAsLong();
-        private final long connection = link.connection();
 
         Sent(boolean write) {
             this.write = write;
@@ -173,7 +164,6 @@ final class Session {
             Reply answer = new Reply(
                     code,
                     at,
-                    link.connection() == connection ? connection : 0,
                     path,
                     stat,
                     children == null ? List.of() : children,
@@ -200,36 +190,6 @@ final class Session {
                 (code, path, context, name, stat) -> sent.answered(code, name, stat, null, null),
                 null);
         return sent.reply;
-    }
-
-    /** The same, and waits for the answer; see {@link #here}. */
-    Reply createHere(String prefix, byte[] data) throws InterruptedException {
-        return here(stat -> handle.create(prefix, data, rights.of(prefix), CreateMode.EPHEMERAL_SEQUENTIAL, stat));
-    }
-
-    private interface Call {
-        @Nullable
-        String make(Stat stat) throws KeeperException, InterruptedException;
-    }
-
-    /**
-     * A write whose answer is waited for inside of ZooKeeper's client, which wakes the calling thread at once, and not by way of the
-     * one that brings the other answers. Only where {@link Connector#givesUpWithin} the call timeout.
-     */
-    private Reply here(Call call) throws InterruptedException {
-        Sent sent = new Sent(true);
-        Stat stat = new Stat();
-        try {
-            sent.answered(Code.OK.intValue(), call.make(stat), stat, null, null);
-        } catch (KeeperException e) {
-            // Given up with its connection.
-            Code code = e.code() == Code.REQUESTTIMEOUT ? Code.CONNECTIONLOSS : e.code();
-            sent.answered(code.intValue(), null, null, null, null);
-        } catch (InterruptedException e) {
-            link.completed(Reply.lost(), true);
-            throw e;
-        }
-        return sent.reply.join();
     }
 
     /** The same, and the container for it, both or none. The answer has no {@link Stat}. */
@@ -345,14 +305,6 @@ final class Session {
         Sent sent = new Sent(true);
         handle.delete(path, -1, (code, asked, context) -> sent.answered(code, null, null, null, null), null);
         return sent.reply;
-    }
-
-    /** The same, and waits for the answer; see {@link #here}. */
-    Reply deleteHere(String path) throws InterruptedException {
-        return here(stat -> {
-            handle.delete(path, -1);
-            return null;
-        });
     }
 
     /** What is read behind it is no older than now. */

@@ -12,10 +12,8 @@ import java.util.concurrent.TimeUnit;
  *
  * @param shortest the servers' shortest session timeout, in nanoseconds
  * @param lastNumber the first sequence number that is too close to overflow to be used
- * @param here whether an uncontended acquire or release may use a blocking call, which saves a thread switch
  */
-record Settings(
-        String store, StoredLayout paths, BackendContext context, long shortest, long lastNumber, boolean here) {
+record Settings(String store, StoredLayout paths, BackendContext context, long shortest, long lastNumber) {
 
     static final Duration LONGEST_LEASE = Duration.ofDays(1);
 

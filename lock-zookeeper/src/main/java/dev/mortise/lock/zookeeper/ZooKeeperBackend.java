@@ -99,10 +99,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
             BackendContext context,
             long lastNumber) {
         Duration shortest = Probe.run(store, connector, chroot, shortestLease, context);
-        boolean here = connector.givesUpWithin(context.callTimeout().toMillis());
         return new ZooKeeperBackend(
-                new Settings(store, new StoredLayout(chroot), context, shortest.toNanos(), lastNumber, here),
-                connector);
+                new Settings(store, new StoredLayout(chroot), context, shortest.toNanos(), lastNumber), connector);
     }
 
     private ZooKeeperBackend(Settings settings, Connector connector) {
@@ -111,9 +109,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         guarantees = guarantees(Duration.ofNanos(settings.shortest()));
         sessions = new Sessions(settings, connector);
         claims = new Claims(settings);
-        Numbers numbers = new Numbers();
-        release = new Release(settings, sessions, claims, numbers);
-        acquisition = new Acquisition(settings, sessions, claims, numbers, release);
+        release = new Release(settings, sessions, claims);
+        acquisition = new Acquisition(settings, sessions, claims, release);
         renewal = new RenewalBatch(settings, sessions, claims);
         keeper = new Keeper(settings, sessions, claims, release);
     }

@@ -613,9 +613,9 @@ class ZooKeeperCarrierTest {
         });
     }
 
-    /** One takes it again and again, and counts on its numbers; the other one comes at any moment, and so does their end. */
+    /** Two clients compete while the container is removed at random, which restarts its sequence numbers. */
     @Test
-    void theParentIsRemovedUnderWhoCountsOnNumbers() throws Exception {
+    void containerIsRemovedUnderContention() throws Exception {
         Hold first = a.sure("counted", LEASE);
         String node = nodes(first.claim).get(0);
         assertThat(a.release(first)).isTrue();

@@ -21,7 +21,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.zookeeper.AsyncCallback;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
-import org.apache.zookeeper.Op;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
@@ -133,18 +132,6 @@ class ZooKeeperReadsTest {
             synchronized (requests) {
                 return requests.size();
             }
-        }
-
-        /** Until it is alone by what it knows. */
-        void warm() throws InterruptedException {
-            for (int i = 0; i < 10; i++) {
-                List<String> unused = asked();
-                release(take());
-                if (asked().equals(List.of("create", "delete"))) {
-                    return;
-                }
-            }
-            throw new AssertionError("it reads the queue again and again");
         }
 
         void close() {
@@ -264,89 +251,22 @@ class ZooKeeperReadsTest {
     // there
 
     @Test
-    void whoIsAloneAgainAndAgainDoesNotRead() throws Exception {
-        a.warm();
-        for (int i = 0; i < 20; i++) {
+    void uncontendedAcquirePipelinesItsCreateAndItsRead() throws Exception {
+        a.release(a.take());
+        List<String> unused = a.asked();
+        for (int i = 0; i < 5; i++) {
             Claim claim = a.take();
-            assertThat(a.asked()).containsExactly("create");
-            assertThat(queue()).hasSize(1);
+            assertThat(a.asked()).containsExactly("create", "read");
+            assertThat(a.isRefused()).isTrue();
+            assertThat(a.asked()).containsExactly("create", "read", "delete");
             a.release(claim);
             assertThat(a.asked()).containsExactly("delete");
         }
     }
 
-    @Test
-    void whoCameInBetweenIsSeen() throws Exception {
-        Client b = new Client();
-        a.warm();
-        b.release(b.take());
-        Claim claim = a.take();
-        assertThat(a.asked()).containsExactly("create", "look");
-        a.release(claim);
-        a.warm();
-        Claim held = b.take();
-        assertThat(a.isRefused()).isTrue();
-        assertThat(b.isRefused()).isTrue();
-        b.release(held);
-        a.warm();
-        // Beside an own one.
-        held = a.take();
-        assertThat(a.isRefused()).isTrue();
-        assertThat(b.isRefused()).isTrue();
-        a.release(held);
-        a.release(a.take());
-    }
-
-    /** Where others come in between each time, nobody asks twice for the same. */
-    @Test
-    void whoTakesTurnsWithOthersReadsInOneGo() throws Exception {
-        Client b = new Client();
-        a.warm();
-        b.release(b.take());
-        a.release(a.take());
-        for (int i = 0; i < 5; i++) {
-            b.release(b.take());
-            List<String> unused = a.asked();
-            Claim claim = a.take();
-            assertThat(a.asked()).containsExactly("create", "read");
-            a.release(claim);
-        }
-    }
-
-    /** The next number is given out, by as few transactions as it can be, in a container that is another one. */
-    @Test
-    void theSameNumbersInAnotherContainer() throws Exception {
-        a.warm();
-        Claim claim = a.take();
-        long number = StoredLayout.number(queue().get(0));
-        a.release(claim);
-        stranger.delete(container, -1);
-        List<ACL> rights = ZooDefs.Ids.OPEN_ACL_UNSAFE;
-        String other = container + "/other~1:";
-        stranger.multi(List.of(
-                Op.create(container, new byte[0], rights, CreateMode.CONTAINER),
-                Op.create(other, new byte[0], rights, CreateMode.EPHEMERAL_SEQUENTIAL)));
-        for (int i = 0; i < number; i++) {
-            String unused = stranger.create(other, new byte[0], rights, CreateMode.EPHEMERAL_SEQUENTIAL);
-        }
-        Claim next = claim();
-        FutureTask<Grant> wait = a.waits(next);
-        assertThat(queue()).anyMatch(node -> StoredLayout.number(node) == number + 1 && node.startsWith("test~"));
-        for (String node : queue()) {
-            // In no order: what waits may be anywhere among them.
-            if (!node.startsWith("test~")) {
-                assertThat(wait.isDone()).isFalse();
-                stranger.delete(container + "/" + node, -1);
-            }
-        }
-        assertThat(wait.get().claim()).isEqualTo(next);
-        a.release(next);
-    }
-
     /** What was made by hand with a number ahead is in the way of those that come behind it. */
     @Test
     void aStrangersNodeAhead() throws Exception {
-        a.warm();
         Claim claim = a.take();
         long number = StoredLayout.number(queue().get(0));
         String node = container + String.format("/stuck:%010d", number + 5);
@@ -365,23 +285,6 @@ class ZooKeeperReadsTest {
         assertThat(granted).isEqualTo(4);
         stranger.delete(node, -1);
         a.release(a.take());
-    }
-
-    /** What is known is known of one connection: a server that was restarted may have been restored. */
-    @Test
-    void anotherConnectionIsLookedAt() throws Exception {
-        Claim other = Claim.of("other-" + name, "test~" + UUID.randomUUID(), LEASE);
-        Grant lasting = a.backend.acquire(other, Duration.ZERO).grant().orElseThrow();
-        a.warm();
-        a.way.cut();
-        await().atMost(LONGEST)
-                .ignoreExceptions()
-                .until(() -> a.backend.renew(List.of(lasting)).live().size() == 1);
-        List<String> unused = a.asked();
-        a.release(a.take());
-        assertThat(a.asked()).containsExactly("create", "read", "delete");
-        a.warm();
-        a.release(other);
     }
 
     // --------------------------------------------------------------------------------------------------- others are
