@@ -26,12 +26,14 @@ final class Acquisition {
     /** How often an attempt proposes, with a larger token each time, while others have the lock at some servers. */
     static final int ROUNDS = 4;
 
+    /** How long a contested round waits for silent servers before it withdraws, in nanoseconds. */
+    private static final long CONTESTED_WAIT = 10 * MILLI;
+
     /** What all attempts of a client share. */
     record Parts(
             Quorum quorum,
             TokenSource tokens,
             ServerHealth health,
-            Widening widening,
             PendingReleases pending,
             Leftovers leftovers,
             Regain regain) {}
@@ -39,7 +41,6 @@ final class Acquisition {
     private final Quorum quorum;
     private final TokenSource tokens;
     private final ServerHealth health;
-    private final Widening widening;
     private final PendingReleases pending;
     private final Leftovers leftovers;
     private final Regain regain;
@@ -63,9 +64,6 @@ final class Acquisition {
 
     private final long budget;
 
-    /** Where the preferred majority starts in the shared order of servers. */
-    private final int first;
-
     // Guarded by this object.
     private int round;
     private long token;
@@ -83,12 +81,6 @@ final class Acquisition {
 
     private int contestedRound;
 
-    /** Whether all are asked. */
-    private boolean wide;
-
-    /** The last round in which each was asked. */
-    private final int[] asked;
-
     /** The number of threads that are sending. A decision waits for them, so that no release precedes its proposal. */
     private int sending;
 
@@ -105,18 +97,14 @@ final class Acquisition {
         quorum = parts.quorum();
         tokens = parts.tokens();
         health = parts.health();
-        widening = parts.widening();
         pending = parts.pending();
         leftovers = parts.leftovers();
         regain = parts.regain();
         withdrawn = leftovers.withdrawnUpTo(owner);
-        asked = new int[quorum.size()];
         votes = new Vote[quorum.size()];
         silent = new String[quorum.size()];
         accepted = new boolean[quorum.size()];
         unanswered = new int[quorum.size()];
-        this.first = Math.floorMod(name.hashCode(), quorum.size());
-        this.wide = widening.beforeAcquire(owner);
         this.name = name;
         this.owner = owner;
         this.leaseMillis = leaseMillis;
@@ -154,18 +142,13 @@ final class Acquisition {
             run(fail("tokens have reached " + choice.token(), "the clock of a server or client was years ahead"));
             return;
         }
-        boolean all;
+        Proposal next = new Proposal(
+                name, owner, choice.token(), leaseMillis, number > 1, choice.aheadMicros(), quorum.terms());
         synchronized (this) {
-            proposal = new Proposal(
-                    name, owner, choice.token(), leaseMillis, number > 1, choice.aheadMicros(), quorum.terms());
-            all = wide;
+            proposal = next;
         }
-        if (all) {
-            arm(Math.min(quorum.nodeTimeout(), left), () -> timeUp(number));
-        } else {
-            arm(Math.min(Widening.MOMENT, left), () -> late(number));
-        }
-        ask(number, all);
+        arm(Math.min(quorum.nodeTimeout(), left), () -> timeUp(number));
+        propose(number, next);
     }
 
     private void arm(long nanos, Runnable work) {
@@ -175,26 +158,20 @@ final class Acquisition {
         }
     }
 
-    /** Sends the proposal to a majority, or to all, where it has not been sent in this round. */
-    private void ask(int number, boolean all) {
+    /** Sends the proposal to every server, unless the round ends without a grant first. */
+    private void propose(int number, Proposal next) {
         synchronized (this) {
             sending++;
         }
-        for (int i = 0; i < (all ? quorum.size() : quorum.majority()); i++) {
-            int node = quorum.inSharedOrder(first + i);
-            Proposal its;
+        for (int i = 0; i < quorum.size(); i++) {
+            int node = i;
             synchronized (this) {
-                its = proposal;
-                if (done || round != number || its == null) {
+                if (round != number || (done && granted == null)) {
                     break;
                 }
-                if (asked[node] == number) {
-                    continue;
-                }
-                asked[node] = number;
                 unanswered[node]++;
             }
-            quorum.then(quorum.node(node).propose(its), (vote, failure) -> answered(number, node, vote, failure));
+            quorum.then(quorum.node(node).propose(next), (vote, failure) -> answered(number, node, vote, failure));
         }
         Runnable what = null;
         synchronized (this) {
@@ -207,33 +184,6 @@ final class Acquisition {
         run(what);
     }
 
-    /** A majority is not enough, or may not be: asks the others, too. */
-    private void widen(int number) {
-        synchronized (this) {
-            if (done || round != number || wide) {
-                return;
-            }
-            wide = true;
-            disarm.run();
-        }
-        arm(Math.max(0, Math.min(quorum.nodeTimeout(), budget - (quorum.now() - sent))), () -> timeUp(number));
-        ask(number, true);
-    }
-
-    private void late(int number) {
-        synchronized (this) {
-            if (done || round != number) {
-                return;
-            }
-            for (int i = 0; i < quorum.size(); i++) {
-                if (asked[i] == number && votes[i] == null) {
-                    health.doubt(i, true);
-                }
-            }
-        }
-        widen(number);
-    }
-
     private void answered(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
         if (vote != null) {
             health.learn(node, vote);
@@ -242,12 +192,6 @@ final class Acquisition {
             }
         } else if (Failures.mayHaveTakenEffect(failure)) {
             leftovers.proposalFailed(owner);
-        }
-        boolean voted = vote != null && vote.answer().votes();
-        health.doubt(node, !voted);
-        if (vote == null || !voted || vote.answer() == Answer.MINE) {
-            // An existing claim may be on all servers, and must be extended and released there.
-            widen(number);
         }
         Runnable what;
         synchronized (this) {
@@ -268,21 +212,8 @@ final class Acquisition {
             votes[node] = vote;
             silent[node] = vote == null ? Failures.why(failure) : null;
             what = decide();
-            if (what == null && !wide && !waits()) {
-                what = () -> stuck(number);
-            }
         }
         run(what);
-    }
-
-    /** Widens a round that is undecided although all its servers have responded. */
-    private void stuck(int number) {
-        synchronized (this) {
-            if (waits()) {
-                return;
-            }
-        }
-        widen(number);
     }
 
     private void timeUp(int number) {
@@ -300,16 +231,6 @@ final class Acquisition {
             what = decide();
         }
         run(what);
-    }
-
-    /** Whether a response is outstanding. Requires the monitor. */
-    private boolean waits() {
-        for (int i = 0; i < quorum.size(); i++) {
-            if (asked[i] == round && votes[i] == null && silent[i] == null) {
-                return true;
-            }
-        }
-        return false;
     }
 
     private void run(@Nullable Runnable what) {
@@ -374,7 +295,7 @@ final class Acquisition {
                 // Rivals that all wait for a silent server would block each other until their time is up.
                 int number = round;
                 contestedRound = number;
-                Runnable unused = quorum.after(Widening.MOMENT, () -> contested(number));
+                Runnable unused = quorum.after(CONTESTED_WAIT, () -> contested(number));
             }
             return null;
         }
@@ -433,8 +354,7 @@ final class Acquisition {
             return fail(
                     "a majority agreed, but too late for the grant to be valid", "find out why the servers are slow");
         }
-        Proposal last = Objects.requireNonNull(proposal);
-        Kept claim = last.kept(agreed);
+        Kept claim = Objects.requireNonNull(proposal).kept(agreed);
         granted = claim;
         for (int i = 0; i < quorum.size(); i++) {
             Vote vote = votes[i];
@@ -444,21 +364,13 @@ final class Acquisition {
         }
         return end(() -> {
             tokens.see(agreed);
-            if (agreed == last.token() && Quorum.spared(asked) > 0) {
-                widening.keep(last, asked, sent);
-            } else {
-                widening.everywhere(owner);
-            }
             outcome.complete(new Outcome.Granted(agreed, sent));
         });
     }
 
     private Runnable refuse(Tally tally) {
         Outcome held = new Outcome.Held(tally.rest(quorum.majority()));
-        return giveBack(() -> {
-            widening.look(asked);
-            outcome.complete(held);
-        });
+        return giveBack(() -> outcome.complete(held));
     }
 
     private Runnable fail(String why, String advice) {
@@ -479,7 +391,6 @@ final class Acquisition {
         }
         if (may) {
             leftovers.proposalFailed(owner);
-            widening.everywhere(owner);
         }
         StoreFailure failure =
                 new StoreFailure(Failures.kind(refusing, quorum.size()), answers.toString(), advice, may, null);
@@ -550,7 +461,7 @@ final class Acquisition {
 
     private String described(@Nullable Vote vote, @Nullable String why) {
         if (vote == null) {
-            return why == null ? "not asked" : why;
+            return why == null ? "no answer yet" : why;
         }
         return switch (vote.answer()) {
             case OK -> "agreed";

@@ -62,12 +62,11 @@ final class Protocol {
         Leftovers leftovers = new Leftovers();
         PendingReleases pending = new PendingReleases(quorum, leftovers);
         Regain regain = new Regain(quorum, tokens, pending);
-        Widening widening = new Widening(quorum, health, pending, regain);
         bootstrap = new Bootstrap(quorum, tokens, health, membership, termsGiven);
         administration = new Administration(quorum, bootstrap, membership, recovery);
-        renewal = new RenewalBatch(quorum, health, widening, regain);
-        release = new Release(quorum, widening, pending, regain);
-        parts = new Acquisition.Parts(quorum, tokens, health, widening, pending, leftovers, regain);
+        renewal = new RenewalBatch(quorum, health, regain);
+        release = new Release(quorum, pending, regain);
+        parts = new Acquisition.Parts(quorum, tokens, health, pending, leftovers, regain);
     }
 
     private void onTooFew() {

@@ -4,7 +4,6 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.Node.Terms;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.StringJoiner;
@@ -18,7 +17,6 @@ import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,9 +29,6 @@ final class Quorum {
     private final List<? extends Node> nodes;
     private final int n;
     private final String addresses;
-
-    /** The nodes by name, so that clients agree on who is asked first, in whatever order they list them. */
-    private final int[] order;
 
     /** Any two sets of this size intersect. */
     private final int majority;
@@ -69,11 +64,6 @@ final class Quorum {
         this.alarm = alarm;
         this.nodeTimeout = nodeTimeout;
         this.log = log;
-        this.order = IntStream.range(0, n)
-                .boxed()
-                .sorted(Comparator.comparing(i -> nodes.get(i).name()))
-                .mapToInt(i -> i)
-                .toArray();
     }
 
     int size() {
@@ -107,11 +97,6 @@ final class Quorum {
 
     Node node(int index) {
         return nodes.get(index);
-    }
-
-    /** The index of the server at this position of the cyclic order that all clients share. */
-    int inSharedOrder(int position) {
-        return order[position % n];
     }
 
     long now() {
@@ -148,14 +133,6 @@ final class Quorum {
         return terms.attemptMillis() * MILLI + margin(terms.attemptMillis());
     }
 
-    static int spared(int[] asked) {
-        int count = 0;
-        for (int each : asked) {
-            count += each == 0 ? 1 : 0;
-        }
-        return count;
-    }
-
     interface Counting<A> {
         void on(int node, A answer);
 
@@ -174,7 +151,9 @@ final class Quorum {
         Object guard = new Object();
         boolean[] done = new boolean[n];
         @Nullable String[] silent = new String[n];
-        int known = those == null ? 0 : spared(those);
+        int known = those == null
+                ? 0
+                : (int) Arrays.stream(those).filter(each -> each == 0).count();
         int[] count = {known, known}; // answers, ends
         boolean[] over = new boolean[1];
         Runnable end = () -> {

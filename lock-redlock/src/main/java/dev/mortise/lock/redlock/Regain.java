@@ -23,6 +23,9 @@ import org.jspecify.annotations.Nullable;
  * more. Then a server that lacks the claim takes it if the lock is free there and the ballot is above its fence.
  */
 final class Regain {
+    /** The delay before the first try, in nanoseconds. Later tries wait for multiples of it. */
+    static final long DELAY = 10 * MILLI;
+
     /** A try fails if a rival's proposal gets in between. After the last one, the next renewal starts over. */
     private static final int TRIES = 20;
 
@@ -55,7 +58,7 @@ final class Regain {
     }
 
     /**
-     * Records that a server lacks the claim. Nothing is sent if the claim is released within a moment.
+     * Records that a server lacks the claim. Nothing is sent if the claim is released within {@link #DELAY}.
      *
      * @param since when its current lease began
      */
@@ -70,7 +73,7 @@ final class Regain {
             }
             running = true;
         }
-        Runnable unused = quorum.after(Widening.MOMENT, this::confirm);
+        Runnable unused = quorum.after(DELAY, this::confirm);
     }
 
     synchronized void released(String owner) {
@@ -168,7 +171,7 @@ final class Regain {
             }
             tries = jobs.values().stream().mapToInt(job -> job.tries).min().orElse(0);
         }
-        Runnable unused = quorum.after(Math.max(1, tries) * Widening.MOMENT, this::confirm);
+        Runnable unused = quorum.after(Math.max(1, tries) * DELAY, this::confirm);
     }
 
     private synchronized List<Kept> remaining(List<Job> some) {

@@ -5,17 +5,15 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Removes a claim from every server that may have it. */
+/** Removes a claim from every server. */
 final class Release {
     private final Quorum quorum;
-    private final Widening widening;
     private final PendingReleases pending;
     private final Regain regain;
 
-    Release(Quorum quorum, Widening widening, PendingReleases pending, Regain regain) {
+    Release(Quorum quorum, PendingReleases pending, Regain regain) {
         this.regain = regain;
         this.quorum = quorum;
-        this.widening = widening;
         this.pending = pending;
     }
 
@@ -28,12 +26,10 @@ final class Release {
     CompletableFuture<Boolean> release(String name, String owner, Set<Integer> removedAt) {
         CompletableFuture<Boolean> result = new CompletableFuture<>();
         regain.released(owner);
-        int[] asked = widening.beforeRelease(owner);
-        int never = asked == null ? 0 : Quorum.spared(asked);
         int[] removed = new int[1];
-        int[] none = {never};
+        int[] none = new int[1];
         quorum.gather(
-                asked,
+                null,
                 node -> pending.releaseAt(node, name, owner, () -> removedAt.add(node)),
                 new Quorum.Counting<Boolean>() {
                     @Override
@@ -43,7 +39,7 @@ final class Release {
 
                     @Override
                     public boolean decided() {
-                        return removed[0] + never >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
+                        return removed[0] >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
                     }
 
                     @Override
@@ -56,9 +52,6 @@ final class Release {
                         }
                     }
                 });
-        if (asked != null) {
-            widening.look(asked);
-        }
         return result;
     }
 }

@@ -12,13 +12,11 @@ import org.jspecify.annotations.Nullable;
 final class RenewalBatch {
     private final Quorum quorum;
     private final ServerHealth health;
-    private final Widening widening;
     private final Regain regain;
 
-    RenewalBatch(Quorum quorum, ServerHealth health, Widening widening, Regain regain) {
+    RenewalBatch(Quorum quorum, ServerHealth health, Regain regain) {
         this.quorum = quorum;
         this.health = health;
-        this.widening = widening;
         this.regain = regain;
     }
 
@@ -39,8 +37,6 @@ final class RenewalBatch {
      */
     CompletableFuture<Result> renew(List<Kept> kept, long[] deadlines) {
         CompletableFuture<Result> result = new CompletableFuture<>();
-        // A server that never saw the claim would vote that it has ended.
-        widening.beforeRenewal(kept);
         long since = quorum.now();
         Confirmations votes = new Confirmations(quorum, kept.size());
         quorum.gather(null, node -> renewAt(node, kept, since), new Quorum.Counting<Renewed>() {

@@ -90,12 +90,8 @@ class CostTest {
             assertThat(holds.release(a, hold)).isTrue();
         }
         settle();
-        // Never more than one, and to three of five; to the others where that took longer than a moment, on a busy
-        // machine.
-        // Exactly, where the test says how long a moment is: NarrowTest.
-        assertThat(counts("set")).allMatch(calls -> calls <= 200);
-        assertThat(counts("del")).allMatch(calls -> calls <= 100);
-        assertThat(counts("del").stream().sorted().skip(2)).allMatch(calls -> calls > 90);
+        all("evalsha", 200);
+        all("del", 100);
         for (RedisServer server : five.servers) {
             assertThat(server.calls()).doesNotContainKeys("eval", "ping", "subscribe", "publish");
         }

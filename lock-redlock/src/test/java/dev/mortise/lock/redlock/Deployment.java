@@ -139,7 +139,7 @@ final class Deployment implements AutoCloseable {
         servers.forEach(s -> s.ask("CONFIG", "RESETSTAT"));
     }
 
-    /** Whether each server has somebody's key for the name: first a majority is asked, and the others a moment later. */
+    /** Whether every server has a lock key for the name. */
     boolean isEverywhere(String name) {
         return servers.stream().allMatch(s -> s.ask("EXISTS", lockKey(name)).equals(1L));
     }

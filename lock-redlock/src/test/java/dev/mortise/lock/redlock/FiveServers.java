@@ -86,10 +86,10 @@ final class FiveServers implements Store, Faults {
                 new RedlockBackend("mistaken", Set.of(), protocol, Deployment.context(callTimeout), connector::close));
     }
 
-    /** A fresh claim comes to the last two servers a moment later: evicted in between, it would come back there. */
+    /** A grant needs only a majority, so the eviction waits for the proposals that are still in flight. */
     @Override
     public void evict(String name) {
-        long end = System.nanoTime() + 20 * Widening.MOMENT;
+        long end = System.nanoTime() + 200 * Quorum.MILLI;
         while (deployment.isSomewhere(name) && !deployment.isEverywhere(name) && System.nanoTime() < end) {
             Thread.onSpinWait();
         }

@@ -51,8 +51,6 @@ enum Mutant {
     M38_MARKS_FORGOTTEN,
     M40_CLOCK_PROPOSED_AGAIN,
     M43_WAIT_FROM_AN_OLDER_MARK,
-    M44_NOT_ASKED_IS_YES,
-    M45_ASKED_AFTER_RELEASE,
     // In the resource that the tokens guard: that F5 can be broken at all.
     R01_RESOURCE_IGNORES_TOKENS,
 }

@@ -162,8 +162,6 @@ final class Simulation {
         private long settlesFrom = -1;
         private final Map<String, Integer> counts = new HashMap<>();
         private final IdentityHashMap<List<Kept>, int[]> renewals = new IdentityHashMap<>();
-        private final Map<String, Proposal> proposals = new HashMap<>();
-        private final Map<String, Set<Integer>> asked = new HashMap<>();
 
         Client(int id) {
             this.id = id;
@@ -496,11 +494,6 @@ final class Simulation {
                             + (p.again() ? " again" : ""),
                     server -> server.propose(call, sent));
             String proposed = p.owner() + " " + p.token();
-            Set<Integer> asked = c.asked.computeIfAbsent(p.owner(), x -> new HashSet<>());
-            if (mutant == Mutant.M44_NOT_ASKED_IS_YES || mutant == Mutant.M45_ASKED_AFTER_RELEASE) {
-                asked.add(node);
-                c.proposals.put(p.owner(), p);
-            }
             return switch (mutant) {
                 case M01_TOKENS_COUNTED_TOGETHER ->
                     vote.thenApply(v -> {
@@ -516,15 +509,6 @@ final class Simulation {
                             return v;
                         }
                         return c.counts.getOrDefault(proposed, 0) >= majority - 1 ? agreed(p) : v;
-                    });
-                case M44_NOT_ASKED_IS_YES ->
-                    vote.thenApply(v -> {
-                        if (v.answer() == Answer.OK) {
-                            c.counts.merge(proposed, 1, Integer::sum);
-                            return v;
-                        }
-                        int yes = c.counts.getOrDefault(proposed, 0) + n - asked.size();
-                        return yes >= majority ? agreed(p) : v;
                     });
                 case M37_REFUSALS_TEACH_NOTHING ->
                     vote.thenApply(v -> v.answer() == Answer.OK || v.answer() == Answer.MINE
@@ -584,15 +568,6 @@ final class Simulation {
         public CompletableFuture<Boolean> release(String name, String owner, long upTo) {
             if (mutant == Mutant.M23_NOTHING_GIVEN_BACK && owner.equals(c.attemptOwners[name.equals("x") ? 0 : 1])) {
                 return CompletableFuture.completedFuture(false);
-            }
-            Proposal proposal = mutant == Mutant.M45_ASKED_AFTER_RELEASE ? c.proposals.remove(owner) : null;
-            for (int i = 0; proposal != null && i < n; i++) {
-                if (!c.asked.get(owner).contains(i)) {
-                    int late = i;
-                    at(now + 10 * MILLI, () -> {
-                        CompletableFuture<Vote> unused = new Remote(c, late).propose(proposal);
-                    });
-                }
             }
             return send(
                     c,
