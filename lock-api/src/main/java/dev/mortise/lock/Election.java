@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
@@ -50,7 +51,7 @@ public final class Election implements AutoCloseable {
     /** Guards the fields below. The engine's mutex may be taken under it. */
     private final Object monitor = new Object();
 
-    private Backoff backoff;
+    private final Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
     private @Nullable CompletableFuture<Optional<Lease>> campaign;
     private @Nullable Leadership current;
     private boolean steppingDown;
@@ -63,7 +64,6 @@ public final class Election implements AutoCloseable {
         this.name = name;
         this.terms = terms;
         this.startTerm = startTerm;
-        backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
     }
 
     /** This candidate's lease while it leads; empty from the moment it is told to step down. No I/O. */
@@ -152,7 +152,7 @@ public final class Election implements AutoCloseable {
                     term = startTerm.apply(lease);
                     current = new Leadership(lease, term);
                     steppingDown = false;
-                    backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+                    backoff.reset();
                 } catch (RuntimeException | OutOfMemoryError e) {
                     failure = e; // The JVM could not start a thread.
                 }
@@ -192,7 +192,7 @@ public final class Election implements AutoCloseable {
             if (closed || !context.isOpen()) {
                 return;
             }
-            schedule(Duration.ofNanos(backoff.next()), this::campaign);
+            schedule(Duration.ofNanos(context.nextDelay(backoff)), this::campaign);
         }
         if (failure != null) {
             LOG.log(Level.WARNING, this + " retries after a failure: " + failure);

@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -123,6 +124,22 @@ final class EngineContext {
     /** A random delay between half of {@code nanos} and all of it. Requires the mutex. */
     long jitter(long nanos) {
         return nanos / 2 + jitter.nextLong(nanos / 2 + 1);
+    }
+
+    /** The next delay, with jitter. Takes the mutex. */
+    long nextDelay(Backoff backoff) {
+        mutex.lock();
+        try {
+            return jitter(backoff.next());
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    /** Sleeps for the next delay, but not past {@code end}. The caller must not hold the mutex. */
+    void pause(Backoff backoff, long end) throws InterruptedException {
+        long now = now();
+        await(new CompletableFuture<>(), Nanos.earlier(now + nextDelay(backoff), end) - now);
     }
 
     /** Requires the mutex. */

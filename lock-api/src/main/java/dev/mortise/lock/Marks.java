@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -64,7 +65,7 @@ final class Marks {
     private Optional<Lease> acquire(String name, Terms terms, Supplier<Step> steps) throws InterruptedException {
         requireSupported(name);
         long start = context.now();
-        Backoff backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+        Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
         while (true) {
             Optional<Lease> lease = engine.acquire(name, terms, false, 0);
             Step step = steps.get();
@@ -79,7 +80,7 @@ final class Marks {
             if (!retry && !isQuarantined(name, terms, waited)) {
                 return Optional.empty();
             }
-            backoff.pause(start + Nanos.FOREVER);
+            context.pause(backoff, start + Nanos.FOREVER);
         }
     }
 
@@ -110,7 +111,7 @@ final class Marks {
     private boolean mark(Lease lease, Step step) throws InterruptedException {
         Claim by = newClaim(lease.name());
         long end = context.now() + Math.min(Nanos.of(lease.remaining()), context.outageLimit());
-        Backoff backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+        Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
         while (true) {
             try {
                 OptionalLong refused = backend.advance(by, step.from(), step.to());
@@ -120,7 +121,7 @@ final class Marks {
                 if (!e.isTransient() || !lease.isHeld() || Nanos.reached(context.now(), end)) {
                     throw e;
                 }
-                backoff.pause(end);
+                context.pause(backoff, end);
             }
         }
     }

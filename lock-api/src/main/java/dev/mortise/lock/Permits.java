@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
@@ -108,7 +109,7 @@ public final class Permits {
     /** Never waits for one permit, because another may become free first. */
     private Optional<Lease> poll(PermitQueues.Queue queue, long start, long patience) throws InterruptedException {
         long end = start + patience;
-        Backoff backoff = new Backoff(context, FIRST_DELAY, LONGEST_DELAY);
+        Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
         while (true) {
             try {
                 Optional<Lease> lease = tryAcquire();
@@ -124,7 +125,7 @@ public final class Permits {
                     throw e;
                 }
             }
-            backoff.pause(end);
+            context.pause(backoff, end);
         }
     }
 

@@ -18,7 +18,7 @@ class EngineLayersTest {
     private static final List<List<Class<?>>> LAYERS = List.of(
             List.of(Hold.class),
             List.of(EngineContext.class),
-            List.of(Undos.class, Backoff.class, Revocation.class),
+            List.of(Undos.class, Revocation.class),
             List.of(HoldTable.class, Waiter.class),
             List.of(Outages.class),
             List.of(Waiters.class, Handover.class, Detachment.class),

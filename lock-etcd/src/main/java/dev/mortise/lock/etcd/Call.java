@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;
@@ -17,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * open, so a slow response still counts. One thread creates a call and must then await it.
  */
 final class Call<R> {
+    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(5);
     private static final long LONGEST_PAUSE = TimeUnit.MILLISECONDS.toNanos(200);
 
     private record Sent<R>(CompletableFuture<R> response, int connection) {}
@@ -27,7 +29,7 @@ final class Call<R> {
     private final List<Sent<R>> pending = new ArrayList<>(1);
     private final Semaphore responses = new Semaphore(0);
     private Deadline nextSend = Deadline.after(0);
-    private long pause = TimeUnit.MILLISECONDS.toNanos(5);
+    private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
     private int failures;
     private @Nullable StoreFailure lastFailure;
     private boolean unanswered;
@@ -113,7 +115,6 @@ final class Call<R> {
         if (!retry || failures >= mostFailures) {
             throw failure.orEffect(unanswered || !pending.isEmpty());
         }
-        nextSend = Deadline.after(pause);
-        pause = Math.min(LONGEST_PAUSE, pause * 2);
+        nextSend = Deadline.after(backoff.next());
     }
 }

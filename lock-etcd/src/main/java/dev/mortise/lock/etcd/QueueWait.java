@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
@@ -16,7 +17,7 @@ final class QueueWait {
     /** Bounds the delay from a lost watch event, whatever the lease and the call timeout. */
     private static final long LONGEST_CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(5);
 
-    private long pause = FIRST_PAUSE;
+    private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
     private @Nullable Deadline outageEnd;
     private final Settings settings;
     private final Wire wire;
@@ -95,7 +96,7 @@ final class QueueWait {
                 backOff();
                 return view;
             }
-            pause = FIRST_PAUSE;
+            backoff.reset();
             while (connection == wire.transport().connection()) {
                 if (watch.await(nextCheck())) {
                     return entry.readAfterEvent(settings.step(patience));
@@ -123,8 +124,7 @@ final class QueueWait {
     }
 
     private void backOff() throws InterruptedException {
-        nextCheck().pause(pause);
-        pause = Math.min(LONGEST_PAUSE, pause * 2);
+        nextCheck().pause(backoff.next());
     }
 
     private Deadline watchLimit() {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
@@ -50,7 +51,7 @@ final class Subscriber {
      */
     private static final long POLL = TimeUnit.MILLISECONDS.toNanos(2500);
 
-    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(20);
+    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(40);
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
     private final Connections servers;
@@ -449,7 +450,7 @@ final class Subscriber {
 
     /** Keeps a connection as long as there are topics. */
     private void run() {
-        long pause = FIRST_PAUSE;
+        Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
         while (true) {
             boolean worked = false;
             try {
@@ -463,7 +464,6 @@ final class Subscriber {
                                 + "); they poll instead. The required permissions are listed in docs/stores/redis.md",
                         e);
             }
-            pause = worked ? FIRST_PAUSE : Math.min(LONGEST_PAUSE, pause * 2);
             mutex.lock();
             try {
                 topics.values().removeIf(topic -> topic.waiters.isEmpty());
@@ -474,7 +474,10 @@ final class Subscriber {
             } finally {
                 mutex.unlock();
             }
-            if (!worked) {
+            if (worked) {
+                backoff.reset();
+            } else {
+                long pause = backoff.next();
                 LockSupport.parkNanos(
                         this, pause / 2 + ThreadLocalRandom.current().nextLong(pause / 2));
             }

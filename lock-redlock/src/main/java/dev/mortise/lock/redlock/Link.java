@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.Node.Silence;
@@ -65,7 +66,7 @@ final class Link implements Wire {
     private boolean opening;
     private volatile boolean connected;
     private final Queue<Queued> queue = new ArrayDeque<>();
-    private long backOff;
+    private final Backoff backoff = new Backoff(FIRST_BACK_OFF, LONGEST_BACK_OFF);
     private long retryAt = System.nanoTime();
     private String failure = "not connected";
     private boolean closed;
@@ -268,7 +269,7 @@ final class Link implements Wire {
         synchronized (lock) {
             opening = false;
             if (!closed && !made.ended.get()) {
-                backOff = 0;
+                backoff.reset();
                 connected = true;
                 for (Queued call = queue.poll(); call != null; call = queue.poll()) {
                     CompletableFuture<List<Object>> answer = call.answer;
@@ -298,8 +299,7 @@ final class Link implements Wire {
         synchronized (lock) {
             opening = false;
             failure = why;
-            backOff = Math.min(LONGEST_BACK_OFF, Math.max(FIRST_BACK_OFF, 2 * backOff));
-            retryAt = System.nanoTime() + backOff;
+            retryAt = System.nanoTime() + backoff.next();
             refused = new ArrayList<>(queue);
             queue.clear();
         }

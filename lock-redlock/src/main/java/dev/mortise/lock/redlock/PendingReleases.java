@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock;
 
 import static dev.mortise.lock.redlock.Quorum.MILLI;
 
+import dev.mortise.lock.internal.Backoff;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -38,7 +39,7 @@ final class PendingReleases {
     private static final class Backlog {
         private final Deque<Pending> pending = new ArrayDeque<>();
         private boolean retrying;
-        private long pause = FIRST_PAUSE;
+        private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
     }
 
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner) {
@@ -76,7 +77,7 @@ final class PendingReleases {
                 return;
             }
             backlog.retrying = true;
-            pause = backlog.pause;
+            pause = backlog.backoff.next();
         }
         Runnable unused = quorum.after(pause, () -> retry(node));
     }
@@ -91,7 +92,7 @@ final class PendingReleases {
             first = quorum.isClosed() ? null : backlog.pending.peekFirst();
             if (first == null) {
                 backlog.retrying = false;
-                backlog.pause = FIRST_PAUSE;
+                backlog.backoff.reset();
                 return;
             }
         }
@@ -116,11 +117,9 @@ final class PendingReleases {
         synchronized (this) {
             if (acknowledged) {
                 backlog.pending.remove(pending);
-                backlog.pause = FIRST_PAUSE;
-            } else {
-                backlog.pause = Math.min(LONGEST_PAUSE, 2 * backlog.pause);
+                backlog.backoff.reset();
             }
-            pause = backlog.pause;
+            pause = backlog.backoff.next();
         }
         if (acknowledged) {
             retry(node);
