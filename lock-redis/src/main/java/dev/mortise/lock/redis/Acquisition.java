@@ -23,7 +23,8 @@ final class Acquisition {
 
     private final Settings settings;
     private final Connections connections;
-    private final Subscriber hints;
+    private final Waiters waiters;
+    private final Subscriber subscriber;
     private final Contention contention;
     private final Release release;
     private final Replicas replication;
@@ -31,13 +32,15 @@ final class Acquisition {
     Acquisition(
             Settings settings,
             Connections connections,
-            Subscriber hints,
+            Waiters waiters,
+            Subscriber subscriber,
             Contention contention,
             Release release,
             Replicas replication) {
         this.settings = settings;
         this.connections = connections;
-        this.hints = hints;
+        this.waiters = waiters;
+        this.subscriber = subscriber;
         this.contention = contention;
         this.release = release;
         this.replication = replication;
@@ -54,22 +57,23 @@ final class Acquisition {
         }
         Deadline end = Deadline.after(patience);
         // With an existing subscription, the first request can already join the queue.
-        Subscriber.Place place =
-                patience.isZero() || patience.isNegative() ? null : hints.joinIfHeard(keys.channel(), claim.owner());
+        Waiters.Waiter waiter = patience.isZero() || patience.isNegative()
+                ? null
+                : waiters.joinIfSubscribed(keys.channel(), claim.owner());
         boolean inLine = false;
         try {
             contention.letOthersFirst(keys, end);
             while (true) {
-                String called = place == null || end.isOver() ? null : hints.asks(place);
+                String queueEntry = waiter == null || end.isOver() ? null : waiters.beginRequest(waiter);
                 boolean stood = inLine;
-                inLine |= called != null;
+                inLine |= queueEntry != null;
                 // A waiter without a subscription or without time leaves the queue with this request.
-                Reply reply = tryOnce(claim, keys, lease, called == null && stood ? "" : called, stood, end);
+                Reply reply = tryOnce(claim, keys, lease, queueEntry == null && stood ? "" : queueEntry, stood, end);
                 Grant grant = reply.grant();
                 if (grant != null) {
                     return Attempt.granted(grant);
                 }
-                inLine = called != null;
+                inLine = queueEntry != null;
                 Duration rest = Duration.ofMillis(Math.abs(reply.rest()));
                 if (end.isOver()) {
                     if (inLine) {
@@ -77,12 +81,13 @@ final class Acquisition {
                     }
                     return Attempt.held(PAUSE, rest);
                 }
-                if (place == null) {
-                    place = hints.join(keys.channel(), claim.owner());
+                if (waiter == null) {
+                    waiter = waiters.join(keys.channel(), claim.owner());
                 }
                 // The subscription may have started after this request was sent.
-                if (called == null || !hints.isHeard(place)) {
-                    if (!hints.awaitHeard(place, end.part(settings.context().callTimeout()))) {
+                if (queueEntry == null || !waiters.isSubscribed(keys.channel())) {
+                    if (!subscriber.subscribe(
+                            waiter, end.part(settings.context().callTimeout()))) {
                         requireOpen(keys, claim, inLine);
                         // Without notifications, the engine's polling beats sleeping for the whole lease.
                         if (!inLine) {
@@ -94,7 +99,7 @@ final class Acquisition {
                     continue;
                 }
                 // A key ends after its last millisecond.
-                long token = hints.await(place, end, rest.plusMillis(1).toNanos());
+                long token = waiters.await(waiter, end, rest.plusMillis(1).toNanos());
                 if (Thread.interrupted()) {
                     throw new InterruptedException();
                 }
@@ -108,14 +113,14 @@ final class Acquisition {
             boolean unused = !inLine || release.tryRelease(claim);
             throw e;
         } finally {
-            if (place != null) {
-                hints.leave(place);
+            if (waiter != null) {
+                waiters.leave(waiter);
             }
         }
     }
 
     private void requireOpen(StoredLayout keys, Claim claim, boolean inLine) {
-        if (hints.isClosed()) {
+        if (waiters.isClosed()) {
             boolean left = !inLine || release.tryRelease(claim);
             throw LockStoreException.permanentFailure(
                     settings.store(),

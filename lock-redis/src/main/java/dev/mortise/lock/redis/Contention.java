@@ -19,10 +19,10 @@ final class Contention {
     /** When the last report of other waiters expires, by channel. */
     private final Map<String, Long> othersLately = new ConcurrentHashMap<>();
 
-    private final Subscriber hints;
+    private final Waiters waiters;
 
-    Contention(Subscriber hints) {
-        this.hints = hints;
+    Contention(Waiters waiters) {
+        this.waiters = waiters;
     }
 
     /** Waits out the head start, within the patience. The releasing client would otherwise always win. */
@@ -35,7 +35,7 @@ final class Contention {
 
     /** Records the reply of {@code release.lua}. */
     void noteWhoWaits(StoredLayout keys, long ended) {
-        boolean others = ended < 0 || (ended > 1 && ended - 1 > (hints.hears(keys.channel()) ? 1 : 0));
+        boolean others = ended < 0 || (ended > 1 && ended - 1 > (waiters.isSubscribed(keys.channel()) ? 1 : 0));
         if (others) {
             long now = System.nanoTime();
             if (ended > 0) {

@@ -56,7 +56,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     private final Settings settings;
     private final Connections connections;
-    final Subscriber hints;
+    final Waiters waiters;
+    private final Subscriber subscriber;
     private final Contention contention;
     private final Acquisition acquisition;
     private final RenewalBatch renewal;
@@ -68,16 +69,17 @@ final class RedisBackend implements LockBackend, ServerVersions {
     RedisBackend(Settings settings, Connections connections) {
         this.settings = settings;
         this.connections = connections;
-        hints = new Subscriber(
-                connections, settings.prefix(), settings.context().callTimeout().toNanos());
-        contention = new Contention(hints);
+        waiters = new Waiters(settings.prefix());
+        subscriber = new Subscriber(
+                connections, waiters, settings.context().callTimeout().toNanos());
+        contention = new Contention(waiters);
         release = new Release(settings, connections, contention);
         Replicas replicas = new Replicas(settings, release);
-        acquisition = new Acquisition(settings, connections, hints, contention, release, replicas);
+        acquisition = new Acquisition(settings, connections, waiters, subscriber, contention, release, replicas);
         renewal = new RenewalBatch(settings, connections, replicas);
         marks = new Marks(settings, connections, replicas);
         listing = new Listing(settings, connections);
-        connections.start(hints::maintain);
+        connections.start(subscriber::maintain);
     }
 
     /** Looks whether the store can be used at all; closes this if not. */
@@ -164,7 +166,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
     @Override
     public void close() {
         // Waiters leave their queues first, or a release could pass them a lock that nobody uses.
-        hints.close(settings.context().callTimeout().dividedBy(4));
+        subscriber.close(settings.context().callTimeout().dividedBy(4));
         connections.close();
     }
 }

@@ -69,7 +69,7 @@ class WaitingTest {
 
     private RedisBackend withoutPolling(Duration callTimeout) {
         RedisBackend backend = store.connect(callTimeout);
-        backend.hints.pollInterval = TimeUnit.HOURS.toNanos(1);
+        backend.waiters.pollInterval = TimeUnit.HOURS.toNanos(1);
         return backend;
     }
 
