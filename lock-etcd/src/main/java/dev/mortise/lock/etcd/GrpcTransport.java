@@ -183,7 +183,7 @@ final class GrpcTransport implements Transport {
     }
 
     @Override
-    public Watching watch(StoredLayout keys, Watching.Departures to) {
+    public Watching watch(KeyRange keys, Watching.Departures to) {
         return subscribe(
                 WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), to);
     }

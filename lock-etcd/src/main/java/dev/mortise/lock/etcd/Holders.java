@@ -127,7 +127,7 @@ final class Holders {
     /** The oldest claim key, unless it waits for a quarantine. Clients of layout 1 have no marker and wait for none. */
     private static Optional<Entry> holdersKey(StoredLayout keys, List<Entry> queue) {
         return queue.stream()
-                .filter(entry -> !entry.isMarker())
+                .filter(entry -> !StoredLayout.isMarker(entry.key()))
                 .min(Comparator.comparingLong(Entry::created))
                 .filter(key -> queue.stream().noneMatch(entry -> entry.created() < key.created())
                         || queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(keys.owner(key.key())))));

@@ -211,7 +211,7 @@ final class JetcdTransport implements Transport {
 
     /** jetcd resumes a broken watch by itself, and hides what it missed. */
     @Override
-    public @Nullable Watching watch(StoredLayout keys, Watching.Departures to) {
+    public @Nullable Watching watch(KeyRange keys, Watching.Departures to) {
         return null;
     }
 

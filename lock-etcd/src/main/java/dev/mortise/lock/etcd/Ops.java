@@ -27,14 +27,14 @@ final class Ops {
     }
 
     /** The claim keys and markers of a name, oldest first. A limit of zero reads all. */
-    static RangeRequest.Builder oldest(StoredLayout keys, int limit) {
+    static RangeRequest.Builder oldest(KeyRange keys, int limit) {
         return range(keys.start(), keys.end())
                 .setSortTarget(RangeRequest.SortTarget.CREATE)
                 .setSortOrder(RangeRequest.SortOrder.ASCEND)
                 .setLimit(limit);
     }
 
-    static RangeRequest.Builder newest(StoredLayout keys, int limit) {
+    static RangeRequest.Builder newest(KeyRange keys, int limit) {
         return oldest(keys, limit).setSortOrder(RangeRequest.SortOrder.DESCEND);
     }
 
@@ -107,7 +107,7 @@ final class Ops {
     }
 
     /** Compares every key of the queue. Revision zero tests for an empty queue. */
-    static Compare.Builder allCreatedAt(StoredLayout keys, long revision) {
+    static Compare.Builder allCreatedAt(KeyRange keys, long revision) {
         return createdAt(keys.start(), revision).setRangeEnd(bytes(keys.end()));
     }
 

@@ -36,7 +36,7 @@ final class Quarantine {
         }
         List<Entry> queue = wire.read(Ops.oldest(keys, 0), limit);
         long firstLive = queue.stream()
-                .filter(entry -> !entry.isMarker())
+                .filter(entry -> !StoredLayout.isMarker(entry.key()))
                 .mapToLong(Entry::created)
                 .min()
                 .orElse(Long.MAX_VALUE);
@@ -86,11 +86,11 @@ final class Quarantine {
 
     private static List<Entry> orphans(List<Entry> entries) {
         Set<Long> live = entries.stream()
-                .filter(entry -> !entry.isMarker())
+                .filter(entry -> !StoredLayout.isMarker(entry.key()))
                 .map(Entry::created)
                 .collect(Collectors.toSet());
         return entries.stream()
-                .filter(entry -> entry.isPermanentMarker() && !live.contains(entry.created()))
+                .filter(entry -> StoredLayout.isPermanentMarker(entry) && !live.contains(entry.created()))
                 .toList();
     }
 

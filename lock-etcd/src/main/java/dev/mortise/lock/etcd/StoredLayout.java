@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
  * <p>The digit follows the slash in ASCII, so the markers come directly after the claim keys. One range covers both,
  * while clients of layout 1 read only the claim keys.
  */
-final class StoredLayout {
+final class StoredLayout implements KeyRange {
     /** What stands before everything that Mortise keeps, if nothing else is asked for. */
     static final String PREFIX = "mortise";
 
@@ -62,7 +62,8 @@ final class StoredLayout {
     }
 
     /** The first key that an owner can have here. */
-    String start() {
+    @Override
+    public String start() {
         return start;
     }
 
@@ -72,7 +73,8 @@ final class StoredLayout {
     }
 
     /** The exclusive end of the claim keys and markers. */
-    String end() {
+    @Override
+    public String end() {
         return stem() + "0!";
     }
 
@@ -86,6 +88,11 @@ final class StoredLayout {
 
     static boolean isMarker(String key) {
         return key.contains(MARKER);
+    }
+
+    /** Whether this is a marker without a lease, which never expires. */
+    static boolean isPermanentMarker(Entry entry) {
+        return entry.lease() == 0 && isMarker(entry.key());
     }
 
     /** The claim key that belongs to a marker. */

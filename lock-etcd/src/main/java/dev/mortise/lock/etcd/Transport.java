@@ -43,7 +43,7 @@ interface Transport extends AutoCloseable {
      */
     void failOver(int connection, boolean silent);
 
-    /** Whether transactions can compare a key range, and {@link #watch(StoredLayout, Watching.Departures)} works. */
+    /** Whether transactions can compare a key range, and {@link #watch(KeyRange, Watching.Departures)} works. */
     boolean supportsRanges();
 
     CompletableFuture<Result> txn(TxnRequest request);
@@ -62,7 +62,7 @@ interface Transport extends AutoCloseable {
 
     /** Watches for all deletions in a queue, without gaps. Returns null if that is not supported. */
     @Nullable
-    Watching watch(StoredLayout keys, Watching.Departures to);
+    Watching watch(KeyRange keys, Watching.Departures to);
 
     /** Checks the servers at connect, and returns the versions that they report. */
     Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException;

@@ -198,40 +198,43 @@ final class Acquisition {
         long lease = Settings.leaseMillis(next);
         AtomicBoolean once = new AtomicBoolean();
         return release.onReply(
-                keys, connections.callUninterruptibly(settings, "release " + keys, keys, (link, wait) -> {
-                    if (once.getAndSet(true)) {
-                        return release.send(link, wait, keys, claim.owner());
-                    }
-                    long since = settings.context().nanoTime();
-                    List<Object> both = link.exchange(
-                            wait,
-                            List.of(
-                                    release.request(keys, claim.owner()),
-                                    Script.ACQUIRE.run(
-                                            acquireKeys(keys, next.owner()), acquireWords(next.owner(), lease, null))));
-                    // Handle the acquire first, so that a failed release cannot hide a grant.
-                    if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
-                        // Other clients wait, so the local waiter must join their queue itself.
-                        return given;
-                    }
-                    if (both.get(1) instanceof Long rest) {
-                        passed.accept(Attempt.held(PAUSE, Duration.ofMillis(rest)));
-                    } else if (both.get(1) instanceof byte[] token) {
-                        passed.accept(Attempt.granted(
-                                next.granted(Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
-                    } else if (both.get(1) instanceof JedisDataException e
-                            && Failures.answered(e).mayHaveTakenEffect()) {
-                        Object unused = release.send(link, wait, keys, next.owner());
-                    } // Otherwise nothing was granted, and the waiter sends its own request.
-                    Object answer = both.get(0);
-                    if (answer instanceof JedisNoScriptException) {
-                        return release.send(link, wait, keys, claim.owner());
-                    }
-                    if (answer instanceof JedisDataException e) {
-                        throw e;
-                    }
-                    return answer;
-                }));
+                keys,
+                connections.callUninterruptibly(
+                        settings.store(), "release " + keys, settings.slot(keys), (link, wait) -> {
+                            if (once.getAndSet(true)) {
+                                return release.send(link, wait, keys, claim.owner());
+                            }
+                            long since = settings.context().nanoTime();
+                            List<Object> both = link.exchange(
+                                    wait,
+                                    List.of(
+                                            release.request(keys, claim.owner()),
+                                            Script.ACQUIRE.run(
+                                                    acquireKeys(keys, next.owner()),
+                                                    acquireWords(next.owner(), lease, null))));
+                            // Handle the acquire first, so that a failed release cannot hide a grant.
+                            if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
+                                // Other clients wait, so the local waiter must join their queue itself.
+                                return given;
+                            }
+                            if (both.get(1) instanceof Long rest) {
+                                passed.accept(Attempt.held(PAUSE, Duration.ofMillis(rest)));
+                            } else if (both.get(1) instanceof byte[] token) {
+                                passed.accept(Attempt.granted(next.granted(
+                                        Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
+                            } else if (both.get(1) instanceof JedisDataException e
+                                    && Failures.answered(e).mayHaveTakenEffect()) {
+                                Object unused = release.send(link, wait, keys, next.owner());
+                            } // Otherwise nothing was granted, and the waiter sends its own request.
+                            Object answer = both.get(0);
+                            if (answer instanceof JedisNoScriptException) {
+                                return release.send(link, wait, keys, claim.owner());
+                            }
+                            if (answer instanceof JedisDataException e) {
+                                throw e;
+                            }
+                            return answer;
+                        }));
     }
 
     Optional<Grant> adopt(Grant held, Claim heir) {
@@ -241,7 +244,7 @@ final class Acquisition {
         long lease = Settings.leaseMillis(heir);
         StoredLayout keys = settings.keys(heir.name());
         String tried = "adopt " + keys;
-        return connections.callUninterruptibly(settings, tried, keys, (link, wait) -> {
+        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (link, wait) -> {
             long since = settings.context().nanoTime();
             Object answer = link.run(
                     wait,

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.ConnectionPool;
@@ -14,6 +15,7 @@ import redis.clients.jedis.Protocol;
 import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisException;
+import redis.clients.jedis.util.JedisClusterCRC16;
 
 /**
  * The application's {@code JedisCluster} or {@code RedisClusterClient}. These expose their pools but not their slot
@@ -22,16 +24,22 @@ import redis.clients.jedis.exceptions.JedisException;
 final class ApplicationCluster implements Servers {
     private final UnifiedJedis client;
     private final Supplier<Map<String, ConnectionPool>> pools;
-    private final String prefix;
+
+    /** Maps a lock name to one of its keys, which the application's user may read. */
+    private final UnaryOperator<String> keyOf;
+
     private final Duration callTimeout;
     private final Seeds seeds = Seeds.ofCluster(List.of());
     private volatile @Nullable SlotMap slots;
 
     ApplicationCluster(
-            UnifiedJedis client, Supplier<Map<String, ConnectionPool>> pools, String prefix, Duration callTimeout) {
+            UnifiedJedis client,
+            Supplier<Map<String, ConnectionPool>> pools,
+            UnaryOperator<String> keyOf,
+            Duration callTimeout) {
         this.client = client;
         this.pools = pools;
-        this.prefix = prefix;
+        this.keyOf = keyOf;
         this.callTimeout = callTimeout;
     }
 
@@ -72,17 +80,17 @@ final class ApplicationCluster implements Servers {
         Set<HostAndPort> unknown = new HashSet<>(map.masters());
         members.forEach(unknown::remove);
         for (int i = 0; !unknown.isEmpty(); i++) {
-            StoredLayout keys = StoredLayout.of(prefix, String.valueOf(i));
-            if (unknown.remove(map.master(keys.slot()))) {
-                provokeRedirect(keys);
+            String key = keyOf.apply(String.valueOf(i));
+            if (unknown.remove(map.master(JedisClusterCRC16.getSlot(key)))) {
+                provokeRedirect(key);
             }
         }
     }
 
     /** The only way, in all Jedis versions, to make the client discover a new master. */
-    private void provokeRedirect(StoredLayout keys) {
+    private void provokeRedirect(String key) {
         try {
-            String unused = client.get(keys.fence());
+            String unused = client.get(key);
         } catch (JedisException e) {
             System.getLogger(ApplicationCluster.class.getName())
                     .log(System.Logger.Level.DEBUG, "discovering a new master", e);

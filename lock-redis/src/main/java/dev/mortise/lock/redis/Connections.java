@@ -124,7 +124,7 @@ final class Connections implements AutoCloseable {
         }
         boolean unused = background.await(refresh(null), wait);
         Map<HostAndPort, Integer> slots = new HashMap<>();
-        for (int slot = 0; slot < StoredLayout.SLOTS; slot++) {
+        for (int slot = 0; slot < SlotMap.SLOTS; slot++) {
             HostAndPort master = servers.master(slot);
             if (master != null) {
                 slots.putIfAbsent(master, slot);
@@ -135,11 +135,11 @@ final class Connections implements AutoCloseable {
     }
 
     /** A call within the call timeout that continues through interrupts. */
-    <T> T callUninterruptibly(Settings settings, String tried, StoredLayout keys, Exchange<T> exchange) {
+    <T> T callUninterruptibly(String store, String tried, int slot, Exchange<T> exchange) {
         try (Deadline wait = Deadline.uninterruptible(callTimeout)) {
-            return call(Lane.OTHERS, settings.slot(keys), null, wait, exchange);
+            return call(Lane.OTHERS, slot, null, wait, exchange);
         } catch (StoreFailure e) {
-            throw e.toException(settings.store(), tried);
+            throw e.toException(store, tried);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }

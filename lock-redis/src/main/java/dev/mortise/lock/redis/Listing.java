@@ -36,9 +36,9 @@ final class Listing {
     Optional<Holder> holder(String name) {
         StoredLayout keys = settings.keys(Claim.requireName(name));
         return connections.callUninterruptibly(
-                settings,
+                settings.store(),
                 "read the holder of " + keys,
-                keys,
+                settings.slot(keys),
                 (link, wait) -> decode((List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of())));
     }
 

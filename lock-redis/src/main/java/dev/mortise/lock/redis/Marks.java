@@ -20,7 +20,7 @@ final class Marks {
         StoredLayout keys = settings.keys(by.name());
         List<String> arguments = List.of(by.owner(), String.valueOf(from), String.valueOf(to));
         String tried = (from < 0 ? "read" : "advance") + " the mark of " + keys;
-        return connections.callUninterruptibly(settings, tried, keys, (link, wait) -> {
+        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (link, wait) -> {
             List<?> reply = (List<?>) link.run(wait, Script.ADVANCE, List.of(keys.mark()), arguments);
             if (reply.size() == 2) {
                 throw Replies.otherFormat(Replies.text(reply.get(1)));

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.ConnectionPool;
@@ -67,7 +68,8 @@ public final class RedisLocks {
         }
         Supplier<Map<String, ConnectionPool>> pools = getter(client, "getClusterNodes");
         if (pools != null) {
-            return open(new ApplicationCluster(client, pools, prefix, context.callTimeout()), prefix, context);
+            UnaryOperator<String> keyOf = name -> StoredLayout.of(prefix, name).fence();
+            return open(new ApplicationCluster(client, pools, keyOf, context.callTimeout()), prefix, context);
         }
         throw new IllegalArgumentException("client is a " + client.getClass().getName()
                 + ", which does not expose its connections: pass the ConnectionProvider that it was created with");

@@ -41,7 +41,10 @@ final class Release {
     boolean release(Claim claim) {
         StoredLayout keys = settings.keys(claim.name());
         Object answer = connections.callUninterruptibly(
-                settings, "release " + keys, keys, (link, wait) -> send(link, wait, keys, claim.owner()));
+                settings.store(),
+                "release " + keys,
+                settings.slot(keys),
+                (link, wait) -> send(link, wait, keys, claim.owner()));
         if (!unanswered.isEmpty()) {
             unanswered.remove(claim.owner());
         }

@@ -44,7 +44,7 @@ interface Servers extends AutoCloseable {
 
     default Set<HostAndPort> masters() {
         Set<HostAndPort> masters = new LinkedHashSet<>();
-        for (int slot = 0; slot < (isCluster() ? StoredLayout.SLOTS : 1); slot++) {
+        for (int slot = 0; slot < (isCluster() ? SlotMap.SLOTS : 1); slot++) {
             HostAndPort master = master(slot);
             if (master != null) {
                 masters.add(master);

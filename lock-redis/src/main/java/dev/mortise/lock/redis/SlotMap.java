@@ -9,7 +9,9 @@ import redis.clients.jedis.HostAndPort;
 
 /** A reply to {@code CLUSTER SLOTS}, for the cases in which the map of Jedis is not available. Immutable. */
 final class SlotMap {
-    private final @Nullable HostAndPort[] bySlot = new HostAndPort[StoredLayout.SLOTS];
+    static final int SLOTS = 16384;
+
+    private final @Nullable HostAndPort[] bySlot = new HostAndPort[SLOTS];
     private final Set<HostAndPort> masters = new HashSet<>();
     private final Set<HostAndPort> members = new HashSet<>();
     private boolean announced = true;

@@ -13,9 +13,6 @@ final class StoredLayout {
     /** What stands before everything that Mortise keeps, if nothing else is asked for. */
     static final String PREFIX = "mortise";
 
-    /** The parts of a Cluster. */
-    static final int SLOTS = 16384;
-
     private static final Pattern PREFIXES = Pattern.compile("[A-Za-z0-9._:/-]{1,64}");
 
     private final String shown;

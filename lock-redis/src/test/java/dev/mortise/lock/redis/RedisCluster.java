@@ -48,8 +48,8 @@ public final class RedisCluster implements Store {
                 masters.add(faults == null ? node(settings) : faults.node());
             }
             for (int i = 0; i < MASTERS; i++) {
-                int from = StoredLayout.SLOTS * i / MASTERS;
-                int to = StoredLayout.SLOTS * (i + 1) / MASTERS - 1;
+                int from = SlotMap.SLOTS * i / MASTERS;
+                int to = SlotMap.SLOTS * (i + 1) / MASTERS - 1;
                 masters.get(i).ask("CLUSTER", "ADDSLOTSRANGE", String.valueOf(from), String.valueOf(to));
                 // Without this two of them may choose the same one.
                 masters.get(i).ask("CLUSTER", "SET-CONFIG-EPOCH", String.valueOf(i + 1));
@@ -111,7 +111,7 @@ public final class RedisCluster implements Store {
     private static boolean isWell(RedisServer node) {
         String info = (String) node.ask("CLUSTER", "INFO");
         return info.contains("cluster_state:ok")
-                && info.contains("cluster_slots_ok:" + StoredLayout.SLOTS)
+                && info.contains("cluster_slots_ok:" + SlotMap.SLOTS)
                 && ((List<?>) node.ask("CLUSTER", "SLOTS")).size() == MASTERS;
     }
 
@@ -148,7 +148,7 @@ public final class RedisCluster implements Store {
     RedisServer of(String name) {
         int slot = StoredLayout.of(StoredLayout.PREFIX, name).slot();
         for (int i = 0; i < MASTERS; i++) {
-            if (slot < StoredLayout.SLOTS * (i + 1) / MASTERS) {
+            if (slot < SlotMap.SLOTS * (i + 1) / MASTERS) {
                 return masters.get(i);
             }
         }

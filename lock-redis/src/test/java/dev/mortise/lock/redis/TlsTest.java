@@ -85,7 +85,7 @@ class TlsTest extends TlsSuite {
                 "yes",
                 "--cluster-port",
                 String.valueOf(Ports.free()))) {
-            node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(StoredLayout.SLOTS - 1));
+            node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(SlotMap.SLOTS - 1));
             await().until(() -> ((String) node.ask("CLUSTER", "INFO")).contains("cluster_state:ok"));
             String uri = "redis+cluster://localhost:" + own;
             String client = identity("client");

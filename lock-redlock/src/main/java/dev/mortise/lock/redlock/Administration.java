@@ -56,7 +56,7 @@ final class Administration {
             return refuse(
                     survey,
                     "a new server has lock state from elsewhere",
-                    "if no other deployment uses it, run DEL " + StoredLayout.META + " there, and try again");
+                    "if no other deployment uses it, run DEL " + Node.STATE_KEY + " there, and try again");
         } else {
             recorded = survey.lost() == 0 ? membership.reconcile(survey) : membership.beginGeneration(survey);
         }
@@ -74,7 +74,7 @@ final class Administration {
                                 "not all servers are members yet",
                                 after.strays() == 0
                                         ? "run the command again"
-                                        : "run the command again; if that fails too, first run DEL " + StoredLayout.META
+                                        : "run the command again; if that fails too, first run DEL " + Node.STATE_KEY
                                                 + " at the new server"));
     }
 

@@ -56,7 +56,7 @@ final class Membership {
             quorum.log(survey.failure(
                             StoreFailure.Kind.OTHER,
                             "a server that is not a member gets no vote",
-                            "check the addresses; if no other deployment uses that server, run DEL " + StoredLayout.META
+                            "check the addresses; if no other deployment uses that server, run DEL " + Node.STATE_KEY
                                     + " there")
                     .describe());
         }

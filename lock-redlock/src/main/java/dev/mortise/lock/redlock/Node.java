@@ -13,6 +13,12 @@ import org.jspecify.annotations.Nullable;
  * <p>What a server does with each call is written in the script of the same name.
  */
 interface Node {
+    /** The key of a server's own state. Error messages name it for the operator. */
+    String STATE_KEY = "mortise:redlock";
+
+    /** The most claims in one script, which then blocks its server for about a millisecond. */
+    int BATCH = 1000;
+
     /** The server as people know it: host and port, without secrets. */
     String name();
 

@@ -15,9 +15,6 @@ import java.util.function.Function;
 /** A server behind a {@link Wire}: puts calls into keys and arguments of the scripts, and reads their answers. */
 final class RedisNode implements Node {
 
-    /** Claims renewed by one script, which keeps its server busy for about a millisecond. */
-    static final int BATCH = 1000;
-
     private final Wire wire;
     private final Twins twins;
 

@@ -88,7 +88,7 @@ final class Regain {
         synchronized (this) {
             long now = quorum.now();
             jobs.values().removeIf(job -> quorum.isClosed() || Nanos.reached(now, job.end));
-            batch = jobs.values().stream().limit(RedisNode.BATCH).toList();
+            batch = jobs.values().stream().limit(Node.BATCH).toList();
             running = !batch.isEmpty();
             if (!running) {
                 return;

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 /** The keys and values that each server stores. The Lua scripts describe their fields. */
 final class StoredLayout {
     /** The server's own state: the deployment's terms, the highest token, and when the server may vote. */
-    static final String META = "mortise:redlock";
+    static final String META = Node.STATE_KEY;
 
     private StoredLayout() {}
 

@@ -35,7 +35,7 @@ final class Listing {
     /** @param main the backend's sessions, only to notice that it is closed */
     static Map<String, Holder> holders(
             Settings settings, Connector connector, Sessions main, String prefix, int limit) {
-        Sessions own = new Sessions(settings, connector);
+        Sessions own = settings.newSessions(connector);
         try {
             main.requireOpen();
             Listing listing = new Listing(settings, own, own.anySession(Deadline.after(settings.callTimeout())));

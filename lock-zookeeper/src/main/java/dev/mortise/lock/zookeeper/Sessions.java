@@ -3,6 +3,7 @@ package dev.mortise.lock.zookeeper;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.zookeeper.Session.Reply;
 import java.io.IOException;
 import java.lang.System.Logger;
@@ -37,12 +38,20 @@ final class Sessions {
 
     private final AtomicBoolean toldOfLease = new AtomicBoolean();
     private volatile boolean closed;
-    private final Settings settings;
+    private final String store;
+    private final String root;
+    private final long shortestSession;
+    private final BackendContext context;
+    private final long callTimeout;
     private final Connector connector;
     private final int mostPathBytes;
 
-    Sessions(Settings settings, Connector connector) {
-        this.settings = settings;
+    Sessions(String store, String root, long shortestSession, BackendContext context, Connector connector) {
+        this.store = store;
+        this.root = root;
+        this.shortestSession = shortestSession;
+        this.context = context;
+        callTimeout = context.callTimeout().toNanos();
         this.connector = connector;
         mostPathBytes = connector.pathBytesPerSession();
     }
@@ -83,8 +92,7 @@ final class Sessions {
             try {
                 if (!limit.part(RECHECK).get(connecting.link().opened())
                         && connecting.link().isRefused()) {
-                    throw Failures.answered(
-                            Code.AUTHFAILED.intValue(), settings.paths().root());
+                    throw Failures.answered(Code.AUTHFAILED.intValue(), root);
                 }
             } catch (TimeoutException e) {
                 // Another session may have opened meanwhile.
@@ -105,7 +113,7 @@ final class Sessions {
         } finally {
             lock.unlock();
         }
-        return sessionFor(Math.max(settings.shortest(), TimeUnit.SECONDS.toNanos(10)), 1, limit);
+        return sessionFor(Math.max(shortestSession, TimeUnit.SECONDS.toNanos(10)), 1, limit);
     }
 
     private @Nullable Session ready(long lease, int pathBytes) {
@@ -131,7 +139,7 @@ final class Sessions {
                 .collect(Collectors.toSet());
         return inUse.size() < EXACT_LENGTHS || inUse.contains(lease)
                 ? lease
-                : settings.shortest() * Long.highestOneBit(lease / settings.shortest());
+                : shortestSession * Long.highestOneBit(lease / shortestSession);
     }
 
     private List<Session> pending(long lease) {
@@ -145,17 +153,13 @@ final class Sessions {
         if (!pending.isEmpty()) {
             Session last = pending.get(pending.size() - 1);
             if (pending.size() == MOST_CONNECTING
-                    || settings.context().nanoTime() - last.link().made() < settings.callTimeout() / MOST_CONNECTING) {
+                    || context.nanoTime() - last.link().made() < callTimeout / MOST_CONNECTING) {
                 return last;
             }
         }
         try {
             Session session = new Session(
-                    connector,
-                    lease,
-                    (int) TimeUnit.NANOSECONDS.toMillis(2 * lease),
-                    settings.shortest() / 4,
-                    settings.context());
+                    connector, lease, (int) TimeUnit.NANOSECONDS.toMillis(2 * lease), shortestSession / 4, context);
             sessions.add(session);
             return session;
         } catch (IOException e) {
@@ -167,7 +171,7 @@ final class Sessions {
         if (session.grantedLease() < Math.min(lease, session.lease()) && toldOfLease.compareAndSet(false, true)) {
             LOG.log(
                     Level.WARNING,
-                    settings.store() + ": leases of " + lease / 1_000_000 + " ms were requested, but are limited to "
+                    store + ": leases of " + lease / 1_000_000 + " ms were requested, but are limited to "
                             + session.grantedLease() / 1_000_000
                             + " ms: the servers' maximum session timeout (maxSessionTimeout) is "
                             + session.proof().timeout() / 1_000_000 + " ms, and must be twice the lease");
@@ -182,17 +186,17 @@ final class Sessions {
         if (session.link().isDead()) {
             return true;
         }
-        long now = settings.context().nanoTime();
+        long now = context.nanoTime();
         if (!session.proof().isOpened()) {
             // Give a connecting session time to open.
-            return now - session.link().made() > 2 * settings.callTimeout();
+            return now - session.link().made() > 2 * callTimeout;
         }
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
     }
 
     Reply answer(Session session, CompletableFuture<Reply> reply, Deadline until)
             throws StoreFailure, InterruptedException {
-        long asked = settings.context().nanoTime();
+        long asked = context.nanoTime();
         try {
             return until.get(reply);
         } catch (TimeoutException e) {
@@ -254,14 +258,13 @@ final class Sessions {
         }
         for (Session session : kept) {
             session.link().leaveIfSilent(now);
-            session.link().askAgain(settings.callTimeout());
+            session.link().askAgain(callTimeout);
         }
-        done.forEach(session -> closeElsewhere(session, settings.callTimeout()));
+        done.forEach(session -> closeElsewhere(session, callTimeout));
     }
 
     private boolean isIdle(Session session, long now) {
-        return isOpen(session)
-                && now - session.link().lastAnswer() > Math.max(session.grantedLease(), settings.callTimeout());
+        return isOpen(session) && now - session.link().lastAnswer() > Math.max(session.grantedLease(), callTimeout);
     }
 
     /** Closes on a new thread, because closing waits for the server. */
@@ -284,9 +287,9 @@ final class Sessions {
         }
         List<Thread> threads = new ArrayList<>();
         for (Session session : all) {
-            threads.add(closeElsewhere(session, settings.callTimeout()));
+            threads.add(closeElsewhere(session, callTimeout));
         }
-        Deadline limit = Deadline.after(settings.callTimeout());
+        Deadline limit = Deadline.after(callTimeout);
         for (Thread thread : threads) {
             try {
                 thread.join(Math.max(1, TimeUnit.NANOSECONDS.toMillis(limit.left())));

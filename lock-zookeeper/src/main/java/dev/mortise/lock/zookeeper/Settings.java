@@ -30,6 +30,10 @@ record Settings(String store, StoredLayout paths, BackendContext context, long s
         return Math.max(TimeUnit.MILLISECONDS.toNanos(millis), shortest);
     }
 
+    Sessions newSessions(Connector connector) {
+        return new Sessions(store, paths.root(), shortest, context, connector);
+    }
+
     LockStoreException failed(String call, String name, StoreFailure e) {
         return e.toException(store, call + " '" + Claim.printable(name) + "'");
     }

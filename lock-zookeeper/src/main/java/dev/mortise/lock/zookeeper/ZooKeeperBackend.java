@@ -107,7 +107,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         this.settings = settings;
         this.connector = connector;
         guarantees = guarantees(Duration.ofNanos(settings.shortest()));
-        sessions = new Sessions(settings, connector);
+        sessions = settings.newSessions(connector);
         claims = new Claims(settings);
         release = new Release(settings, sessions, claims);
         acquisition = new Acquisition(settings, sessions, claims, release);
