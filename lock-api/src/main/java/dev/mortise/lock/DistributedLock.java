@@ -95,8 +95,8 @@ public final class DistributedLock {
         return withLease(total).holdAtMost(total);
     }
 
-    private Terms terms() {
-        return new Terms(lease, holdAtMost);
+    private LeaseOptions options() {
+        return new LeaseOptions(lease, holdAtMost);
     }
 
     /**
@@ -106,7 +106,7 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock is held
      */
     public Optional<Lease> tryAcquire() throws InterruptedException {
-        return engine.acquire(name, terms(), false, 0);
+        return engine.acquire(name, options(), false, 0);
     }
 
     /**
@@ -115,12 +115,12 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock was held all that time
      */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return engine.acquire(name, terms(), true, Terms.patience(patience));
+        return engine.acquire(name, options(), true, LeaseOptions.patience(patience));
     }
 
     /** Waits until the lock is free, unless the store stays unavailable for the outage limit. */
     public Lease acquire() throws InterruptedException {
-        return engine.acquire(name, terms(), true, Nanos.FOREVER)
+        return engine.acquire(name, options(), true, Nanos.FOREVER)
                 .orElseThrow(() -> new IllegalStateException(
                         "timed out after 73 years waiting to acquire " + Claim.printable(name)));
     }
@@ -130,7 +130,7 @@ public final class DistributedLock {
      * already, by a cancel, a timeout or in any other way, is released; completing it ends the wait.
      */
     public CompletableFuture<Optional<Lease>> tryAcquireAsync(Duration patience) {
-        return engine.acquireAsync(name, terms(), Terms.patience(patience));
+        return engine.acquireAsync(name, options(), LeaseOptions.patience(patience));
     }
 
     /**
@@ -228,12 +228,12 @@ public final class DistributedLock {
 
     /** As {@link #tryRunOnce}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
-        return recipes.marks().acquireOnce(name, terms(), slot);
+        return recipes.marks().acquireOnce(name, options(), slot);
     }
 
     /** As {@link #tryRunAtMostEvery}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
-        return recipes.marks().acquireAtMostEvery(name, terms(), interval);
+        return recipes.marks().acquireAtMostEvery(name, options(), interval);
     }
 
     /** The last slot that was started, or the end of the last interval; empty if the job has never run. */
@@ -253,7 +253,7 @@ public final class DistributedLock {
 
     /** This lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
     public ThreadLock asLock() {
-        return new ThreadLock(engine, recipes.threadHolds(), name, terms());
+        return new ThreadLock(engine, recipes.threadHolds(), name, options());
     }
 
     /**
@@ -268,7 +268,7 @@ public final class DistributedLock {
     /** Simulations script their terms. */
     Election electWith(Function<Lease, Term> startTerm) {
         engine.context().requireOpen();
-        Election election = new Election(engine, recipes.inspection(), name, terms(), startTerm);
+        Election election = new Election(engine, recipes.inspection(), name, options(), startTerm);
         election.campaign();
         return election;
     }
@@ -285,7 +285,7 @@ public final class DistributedLock {
      * @throws IllegalStateException if the store has no hand-over
      */
     public Optional<Lease> adopt(String ticket) {
-        return engine.adopt(parse(ticket), ticket, terms());
+        return engine.adopt(parse(ticket), ticket, options());
     }
 
     /**

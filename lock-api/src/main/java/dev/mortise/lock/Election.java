@@ -45,7 +45,7 @@ public final class Election implements AutoCloseable {
     private final EngineContext context;
     private final Inspection inspection;
     private final String name;
-    private final Terms terms;
+    private final LeaseOptions options;
     private final Function<Lease, Term> startTerm;
 
     /** Guards the fields below. The engine's mutex may be taken under it. */
@@ -57,12 +57,12 @@ public final class Election implements AutoCloseable {
     private boolean steppingDown;
     private boolean closed;
 
-    Election(Engine engine, Inspection inspection, String name, Terms terms, Function<Lease, Term> startTerm) {
+    Election(Engine engine, Inspection inspection, String name, LeaseOptions options, Function<Lease, Term> startTerm) {
         this.engine = engine;
         this.context = engine.context();
         this.inspection = inspection;
         this.name = name;
-        this.terms = terms;
+        this.options = options;
         this.startTerm = startTerm;
     }
 
@@ -128,7 +128,7 @@ public final class Election implements AutoCloseable {
                 return;
             }
             try {
-                next = engine.acquireAsync(name, terms, Nanos.FOREVER);
+                next = engine.acquireAsync(name, options, Nanos.FOREVER);
             } catch (RuntimeException e) {
                 next = CompletableFuture.failedFuture(e);
             }

@@ -26,7 +26,7 @@ final class Engine {
     private final HoldTable holds;
     private final Waiters waiters;
     private final Detachment detachment;
-    private final Handover handover;
+    private final Adoption handover;
     private final Shutdown shutdown;
 
     Engine(EngineContext context) {
@@ -35,7 +35,7 @@ final class Engine {
         holds = new HoldTable(context, undos, hold -> new Lease(new HeldLease(hold)), this::wake);
         waiters = new Waiters(context, undos, holds);
         detachment = new Detachment(context, undos, holds, this::wake);
-        handover = new Handover(context, undos, holds);
+        handover = new Adoption(context, undos, holds);
         shutdown = new Shutdown(context, undos, holds, waiters, handover);
     }
 
@@ -55,16 +55,17 @@ final class Engine {
         return context;
     }
 
-    Optional<Lease> acquire(String name, Terms terms, boolean wait, long patience) throws InterruptedException {
-        return waiters.acquire(name, terms, wait, patience);
+    Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
+            throws InterruptedException {
+        return waiters.acquire(name, options, wait, patience);
     }
 
-    CompletableFuture<Optional<Lease>> acquireAsync(String name, Terms terms, long patience) {
-        return waiters.acquireAsync(name, terms, patience);
+    CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
+        return waiters.acquireAsync(name, options, patience);
     }
 
-    Optional<Lease> adopt(Ticket ticket, String ticketText, Terms terms) {
-        return handover.adopt(ticket, ticketText, terms);
+    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions options) {
+        return handover.adopt(ticket, ticketText, options);
     }
 
     Holder shown(String name, Holder holder) {

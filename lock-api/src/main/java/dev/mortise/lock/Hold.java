@@ -209,10 +209,10 @@ final class Hold {
      * has become of the claim in the store since. And only while a renewal is neither due nor under way, so that what is
      * left of the lease is what every holder has at times.
      */
-    boolean mayServe(long number, Terms terms, long now) {
+    boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()
                 && number <= lastInLine
-                && terms.lease().equals(claim.lease())
+                && options.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
                 && !inFlight
                 && unanswered == 0
@@ -226,13 +226,13 @@ final class Hold {
     }
 
     /** Until when whoever is next waits for the release and for nothing else, on a fair store. */
-    long placeFrom(long number, Terms terms, long now) {
-        return mayServe(number, terms, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + PASSED_WITHIN : now;
+    long placeFrom(long number, LeaseOptions options, long now) {
+        return mayServe(number, options, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + PASSED_WITHIN : now;
     }
 
     /** The next lease of the claim. */
-    Hold next(Terms terms, Caller caller, long now) {
-        return new Hold(grant, tokens, turn + 1, grantedAt, lastInLine, terms.holdAtMost(), now, now, caller);
+    Hold next(LeaseOptions options, Caller caller, long now) {
+        return new Hold(grant, tokens, turn + 1, grantedAt, lastInLine, options.holdAtMost(), now, now, caller);
     }
 
     /** The lower bound of the lease's end: 1 % for clocks that run at different speeds, and 2 ms for coarse ones. */

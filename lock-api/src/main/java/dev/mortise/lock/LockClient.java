@@ -136,7 +136,7 @@ public final class LockClient implements AutoCloseable {
      * @param names 1 to 32 different names, in any order; repeated ones count once
      */
     public LockSet all(Collection<String> names) {
-        return new LockSet(engine, names, new Terms(lease, Nanos.FOREVER));
+        return new LockSet(engine, names, new LeaseOptions(lease, Nanos.FOREVER));
     }
 
     /** As {@link #all(Collection)}. */
@@ -150,7 +150,7 @@ public final class LockClient implements AutoCloseable {
      * @param count 1 to 32
      */
     public Permits permits(String name, int count) {
-        return new Permits(engine, recipes.permitQueues(), name, count, new Terms(lease, Nanos.FOREVER));
+        return new Permits(engine, recipes.permitQueues(), name, count, new LeaseOptions(lease, Nanos.FOREVER));
     }
 
     /**

@@ -33,13 +33,13 @@ public final class LockSet {
 
     private final Engine engine;
     private final List<String> names;
-    private final Terms terms;
+    private final LeaseOptions options;
 
-    LockSet(Engine engine, Collection<String> names, Terms terms) {
+    LockSet(Engine engine, Collection<String> names, LeaseOptions options) {
         this.engine = engine;
         // All versions of Mortise must use this order, or their clients can deadlock each other.
         this.names = names.stream().map(Claim::requireName).distinct().sorted().toList();
-        this.terms = terms;
+        this.options = options;
         if (this.names.isEmpty() || this.names.size() > MOST_NAMES) {
             throw new IllegalArgumentException("a set must have 1 to " + MOST_NAMES + " different names, not "
                     + this.names.size() + "; for more, lock one name that stands for all of them");
@@ -48,7 +48,7 @@ public final class LockSet {
 
     /** The same set with another lease; see {@link DistributedLock#withLease}. */
     public LockSet withLease(Duration lease) {
-        return new LockSet(engine, names, new Terms(engine.context().requireLease(lease), terms.holdAtMost()));
+        return new LockSet(engine, names, new LeaseOptions(engine.context().requireLease(lease), options.holdAtMost()));
     }
 
     /** Tries each name once, and returns empty if one of them is held. */
@@ -62,7 +62,7 @@ public final class LockSet {
      * @throws LeaseLostException if an earlier name was lost during the wait, and no time is left to start again
      */
     public Optional<Leases> tryAcquire(Duration patience) throws InterruptedException {
-        return acquire(Terms.patience(patience));
+        return acquire(LeaseOptions.patience(patience));
     }
 
     /** Waits until all names are held. */
@@ -109,7 +109,7 @@ public final class LockSet {
             try {
                 for (String name : names) {
                     long left = patience == Nanos.FOREVER ? patience : Math.max(0, end - context.now());
-                    Optional<Lease> lease = engine.acquire(name, terms, true, left);
+                    Optional<Lease> lease = engine.acquire(name, options, true, left);
                     if (lease.isEmpty()) {
                         return Optional.empty();
                     }

@@ -41,18 +41,19 @@ final class Marks {
         this.backend = backend;
     }
 
-    Optional<Lease> acquireOnce(String name, Terms terms, Instant slot) throws InterruptedException {
+    Optional<Lease> acquireOnce(String name, LeaseOptions options, Instant slot) throws InterruptedException {
         if (slot.isBefore(Instant.ofEpochMilli(1)) || slot.isAfter(LATEST)) {
             throw new IllegalArgumentException(
                     "slot must be after 1970-01-01T00:00:00Z and before the year 10000: " + slot);
         }
         Step step = new Step(slot.toEpochMilli() - 1, slot.toEpochMilli());
-        return acquire(name, terms, () -> step);
+        return acquire(name, options, () -> step);
     }
 
-    Optional<Lease> acquireAtMostEvery(String name, Terms terms, Duration interval) throws InterruptedException {
+    Optional<Lease> acquireAtMostEvery(String name, LeaseOptions options, Duration interval)
+            throws InterruptedException {
         long millis = millis(interval);
-        return acquire(name, terms, () -> {
+        return acquire(name, options, () -> {
             long now = wallMillis();
             return new Step(now, now + millis);
         });
@@ -62,12 +63,13 @@ final class Marks {
      * A refusal does not prove that somebody runs the job: the holder may be a late caller of the previous slot. So the
      * caller retries for as long as the job is due, up to one call timeout.
      */
-    private Optional<Lease> acquire(String name, Terms terms, Supplier<Step> steps) throws InterruptedException {
+    private Optional<Lease> acquire(String name, LeaseOptions options, Supplier<Step> steps)
+            throws InterruptedException {
         requireSupported(name);
         long start = context.now();
         Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
         while (true) {
-            Optional<Lease> lease = engine.acquire(name, terms, false, 0);
+            Optional<Lease> lease = engine.acquire(name, options, false, 0);
             Step step = steps.get();
             if (lease.isPresent()) {
                 return keepIfMarked(lease.get(), step);
@@ -77,7 +79,7 @@ final class Marks {
             }
             long waited = context.now() - start;
             boolean retry = !onlyChecks(step) && waited < context.callTimeout();
-            if (!retry && !isQuarantined(name, terms, waited)) {
+            if (!retry && !isQuarantined(name, options, waited)) {
                 return Optional.empty();
             }
             context.pause(backoff, start + Nanos.FOREVER);
@@ -85,9 +87,9 @@ final class Marks {
     }
 
     /** After a crash such a store refuses the next caller, however late it comes. That must not cost a further slot. */
-    private boolean isQuarantined(String name, Terms terms, long waited) {
+    private boolean isQuarantined(String name, LeaseOptions options, long waited) {
         return context.guarantees().quarantines()
-                && waited < Nanos.of(context.guarantees().freedWithin(terms.lease())) + context.callTimeout()
+                && waited < Nanos.of(context.guarantees().freedWithin(options.lease())) + context.callTimeout()
                 && backend.holder(name).isEmpty();
     }
 

@@ -29,9 +29,9 @@ public final class Permits {
     private final PermitQueues queues;
     private final String name;
     private final int count;
-    private final Terms terms;
+    private final LeaseOptions options;
 
-    Permits(Engine engine, PermitQueues queues, String name, int count, Terms terms) {
+    Permits(Engine engine, PermitQueues queues, String name, int count, LeaseOptions options) {
         if (count < 1 || count > MOST) {
             throw new IllegalArgumentException("the number of permits must be 1 to " + MOST + ", not " + count
                     + "; for more, divide the work among several names");
@@ -41,7 +41,7 @@ public final class Permits {
         this.queues = queues;
         this.name = Claim.requireName(name);
         this.count = count;
-        this.terms = terms;
+        this.options = options;
         Claim.requireName(permit(name, count - 1));
     }
 
@@ -51,14 +51,15 @@ public final class Permits {
 
     /** The same permits with another lease; see {@link DistributedLock#withLease}. */
     public Permits withLease(Duration lease) {
-        return new Permits(engine, queues, name, count, new Terms(context.requireLease(lease), terms.holdAtMost()));
+        return new Permits(
+                engine, queues, name, count, new LeaseOptions(context.requireLease(lease), options.holdAtMost()));
     }
 
     /** Tries each permit once, and returns empty if all are held. */
     public Optional<Lease> tryAcquire() throws InterruptedException {
         int first = context.randomIndex(count);
         for (int i = 0; i < count; i++) {
-            Optional<Lease> lease = engine.acquire(permit(name, (first + i) % count), terms, false, 0);
+            Optional<Lease> lease = engine.acquire(permit(name, (first + i) % count), options, false, 0);
             if (lease.isPresent()) {
                 return lease;
             }
@@ -68,7 +69,7 @@ public final class Permits {
 
     /** Waits for at most {@code patience} and one more scan, and returns empty if all permits were still held. */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return acquire(Terms.patience(patience));
+        return acquire(LeaseOptions.patience(patience));
     }
 
     /** Waits until a permit is free, unless the store stays unavailable for the outage limit. */

@@ -22,9 +22,9 @@ final class Shutdown {
     private final Undos undos;
     private final HoldTable holds;
     private final Waiters waiters;
-    private final Handover handover;
+    private final Adoption handover;
 
-    Shutdown(EngineContext context, Undos undos, HoldTable holds, Waiters waiters, Handover handover) {
+    Shutdown(EngineContext context, Undos undos, HoldTable holds, Waiters waiters, Adoption handover) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;

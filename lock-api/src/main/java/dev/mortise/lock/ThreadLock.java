@@ -30,13 +30,13 @@ public final class ThreadLock implements Lock {
     private final Engine engine;
     private final ThreadHolds holds;
     private final String name;
-    private final Terms terms;
+    private final LeaseOptions options;
 
-    ThreadLock(Engine engine, ThreadHolds holds, String name, Terms terms) {
+    ThreadLock(Engine engine, ThreadHolds holds, String name, LeaseOptions options) {
         this.engine = engine;
         this.holds = holds;
         this.name = name;
-        this.terms = terms;
+        this.options = options;
     }
 
     /** Waits for the lock. An interrupt does not end the wait, and is preserved. */
@@ -88,7 +88,7 @@ public final class ThreadLock implements Lock {
             holds.set(entry.lease(), Math.addExact(entry.count(), 1));
             return true;
         }
-        Optional<Lease> lease = engine.acquire(name, terms, true, patience);
+        Optional<Lease> lease = engine.acquire(name, options, true, patience);
         if (lease.isPresent()) {
             engine.enterBody(lease.get());
             holds.set(lease.get(), 1);

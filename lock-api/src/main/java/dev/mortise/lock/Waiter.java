@@ -28,7 +28,7 @@ final class Waiter {
 
     private final EngineContext context;
     private final String name;
-    private final Terms terms;
+    private final LeaseOptions options;
     private final boolean inLine;
     private final long start;
     private final long end;
@@ -63,10 +63,10 @@ final class Waiter {
     /** The latest end of the holder's lease, according to the last refusal. */
     private long heldUntil;
 
-    Waiter(EngineContext context, String name, Terms terms, boolean inLine, long patience, Executor on) {
+    Waiter(EngineContext context, String name, LeaseOptions options, boolean inLine, long patience, Executor on) {
         this.context = context;
         this.name = name;
-        this.terms = terms;
+        this.options = options;
         this.inLine = inLine;
         this.start = context.now();
         this.end = start + patience;
@@ -137,7 +137,7 @@ final class Waiter {
     }
 
     void warnAfterOneLease(Runnable action) {
-        warning = context.alarms().at(start + Nanos.of(terms.lease()), action);
+        warning = context.alarms().at(start + Nanos.of(options.lease()), action);
     }
 
     /** Pauses until {@code until} or the end of the patience, whichever is first. */
@@ -156,7 +156,7 @@ final class Waiter {
         call = null;
         asksItself = false;
         state = State.CALLING;
-        Claim next = context.limited(Claim.of(name, context.newOwner(), terms.lease()), terms.holdAtMost());
+        Claim next = context.limited(Claim.of(name, context.newOwner(), options.lease()), options.holdAtMost());
         claim = next;
         askedAt = context.now();
         this.lastInLine = lastInLine;
@@ -227,20 +227,20 @@ final class Waiter {
     Hold firstTurn(Grant grant, long now) {
         // For an earlier attempt, the queue at the time of sending is no longer known.
         return new Hold(
-                grant, context.tokens(), isLatest(grant.claim()) ? lastInLine : 0, terms.holdAtMost(), now, caller);
+                grant, context.tokens(), isLatest(grant.claim()) ? lastInLine : 0, options.holdAtMost(), now, caller);
     }
 
     boolean mayTakeTurnAfter(Hold hold, long now) {
-        return hold.mayServe(number, terms, now);
+        return hold.mayServe(number, options, now);
     }
 
     Hold turnAfter(Hold hold, long now) {
-        return hold.next(terms, caller, now);
+        return hold.next(options, caller, now);
     }
 
     /** When to stop waiting locally for this hold and join a fair store's queue. */
     long joinsStoreQueueAt(Hold hold, long now) {
-        return hold.placeFrom(number, terms, now);
+        return hold.placeFrom(number, options, now);
     }
 
     void grant(Hold hold) {

@@ -49,12 +49,13 @@ final class Waiters {
      *
      * @param wait whether to wait in line; if not, the store is asked once
      */
-    Optional<Lease> acquire(String name, Terms terms, boolean wait, long patience) throws InterruptedException {
+    Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
+            throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
         Workers.Here here = context.workers().here();
-        Waiter waiter = start(name, terms, wait, patience, here);
+        Waiter waiter = start(name, options, wait, patience, here);
         try {
             here.await(waiter.done());
         } catch (InterruptedException e) {
@@ -66,9 +67,9 @@ final class Waiters {
     }
 
     /** Acquires without a thread of the caller. A lease that comes when the future is already complete is released. */
-    CompletableFuture<Optional<Lease>> acquireAsync(String name, Terms terms, long patience) {
+    CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
         CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
-        Waiter waiter = start(name, terms, true, patience, context.workers().waiting());
+        Waiter waiter = start(name, options, true, patience, context.workers().waiting());
         // On a waiting thread, because the user's own stages run there.
         CompletableFuture<?> unused = waiter.done()
                 .whenComplete((lease, error) -> context.workers().waiting().execute(() -> {
@@ -81,8 +82,8 @@ final class Waiters {
         return given;
     }
 
-    private Waiter start(String name, Terms terms, boolean wait, long patience, Executor on) {
-        Waiter waiter = new Waiter(context, name, terms, wait && patience > 0, patience, on);
+    private Waiter start(String name, LeaseOptions options, boolean wait, long patience, Executor on) {
+        Waiter waiter = new Waiter(context, name, options, wait && patience > 0, patience, on);
         context.lock();
         try {
             if (context.isClosed()) {
@@ -100,7 +101,7 @@ final class Waiters {
             }
             LinkedHashSet<Waiter> line = lines.computeIfAbsent(name, n -> new LinkedHashSet<>());
             line.add(waiter);
-            if (patience > Nanos.of(terms.lease()) && waiter.runsOwnCalls()) {
+            if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
                 waiter.warnAfterOneLease(() -> warnOfSelf(waiter));
             }
             if (line.size() == 1) {

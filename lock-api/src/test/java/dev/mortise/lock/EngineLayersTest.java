@@ -21,7 +21,7 @@ class EngineLayersTest {
             List.of(Undos.class, Revocation.class),
             List.of(HoldTable.class, Waiter.class),
             List.of(Outages.class),
-            List.of(Waiters.class, Handover.class, Detachment.class),
+            List.of(Waiters.class, Adoption.class, Detachment.class),
             List.of(Shutdown.class),
             List.of(Engine.class),
             List.of(Marks.class, Inspection.class, ThreadLock.class, TermThread.class, LockSet.class, Permits.class),

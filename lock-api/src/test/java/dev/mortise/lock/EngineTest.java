@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 class EngineTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
     private static final Duration CALL_TIMEOUT = SimulatedClient.CALL_TIMEOUT;
-    private static final Terms TERMS = new Terms(LEASE, Nanos.FOREVER);
+    private static final LeaseOptions TERMS = new LeaseOptions(LEASE, Nanos.FOREVER);
     private static final String EMPTY = "holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0";
 
     private final VirtualTime world = new VirtualTime();
@@ -69,8 +69,8 @@ class EngineTest {
         return take(client, TERMS);
     }
 
-    private Lease take(SimulatedClient client, Terms terms) {
-        CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", terms, 1);
+    private Lease take(SimulatedClient client, LeaseOptions options) {
+        CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", options, 1);
         advance(6);
         return future.join().orElseThrow();
     }
@@ -111,7 +111,7 @@ class EngineTest {
     @Test
     void lateGrantIsReleased() {
         a.fates.add(Fate.REPLY_VERY_LATE);
-        Terms shortLease = new Terms(Duration.ofSeconds(1), Nanos.FOREVER);
+        LeaseOptions shortLease = new LeaseOptions(Duration.ofSeconds(1), Nanos.FOREVER);
         CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", shortLease, 10_000_000_000L);
         advance(1_300);
         assertThat(store.holder("n")).as("the claim that took effect late").isPresent();
@@ -374,7 +374,8 @@ class EngineTest {
     void slowAcquireDoesNotUseUpAShortHold() {
         Duration second = Duration.ofSeconds(1);
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", new Terms(second, second.toNanos()), 1);
+        CompletableFuture<Optional<Lease>> future =
+                a.engine.acquireAsync("n", new LeaseOptions(second, second.toNanos()), 1);
         world.advance(CALL_TIMEOUT.plusMillis(880));
         assertThat(future.join().orElseThrow().isHeld()).isTrue();
     }
@@ -410,7 +411,7 @@ class EngineTest {
     @Test
     void undoIsRepeated() {
         a.fates.addAll(List.of(Fate.REPLY_LOST, Fate.REQUEST_LOST, Fate.REFUSED, Fate.HUNG, Fate.NONSENSE, Fate.BUG));
-        Terms longLease = new Terms(Duration.ofMinutes(5), Nanos.FOREVER);
+        LeaseOptions longLease = new LeaseOptions(Duration.ofMinutes(5), Nanos.FOREVER);
         CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", longLease, 1);
         world.advance(Duration.ofSeconds(30));
         assertThat(future).isCompletedExceptionally();
@@ -760,7 +761,7 @@ class EngineTest {
     /** A lease with a chosen end is lost at that end, and released then. */
     @Test
     void chosenEnd() {
-        Lease bounded = take(a, new Terms(LEASE, Duration.ofMillis(8_500).toNanos()));
+        Lease bounded = take(a, new LeaseOptions(LEASE, Duration.ofMillis(8_500).toNanos()));
         advance(8_400);
         assertThat(bounded.isHeld()).isTrue();
         advance(100);
@@ -772,7 +773,7 @@ class EngineTest {
     /** However short it may be held, it is acquired, and lost then. */
     @Test
     void shortestHold() {
-        Lease bounded = take(a, new Terms(LEASE, 1_000_000));
+        Lease bounded = take(a, new LeaseOptions(LEASE, 1_000_000));
         assertThat(bounded.token()).isEqualTo(Hold.TURNS);
         advance(1);
         assertThat(bounded.isHeld()).isFalse();
@@ -783,7 +784,7 @@ class EngineTest {
     /** Without renewal the store is not asked again, and the lease ends by itself. */
     @Test
     void withoutRenewal() {
-        Lease once = take(a, new Terms(LEASE, LEASE.toNanos()));
+        Lease once = take(a, new LeaseOptions(LEASE, LEASE.toNanos()));
         advance(2_900);
         assertThat(once.isHeld()).isTrue();
         assertThat(a.renewCalls).isZero();

@@ -88,18 +88,18 @@ class ScheduleTest extends VirtualTimeProperty {
             boolean disturbed;
             boolean evicted;
 
-            Wait(SimulatedClient client, String name, Duration patience, Terms terms) {
+            Wait(SimulatedClient client, String name, Duration patience, LeaseOptions options) {
                 this.client = client;
                 this.name = name;
                 this.patience = patience.toNanos();
-                this.bounded = terms.holdAtMost() != Nanos.FOREVER;
+                this.bounded = options.holdAtMost() != Nanos.FOREVER;
                 this.disturbed = !client.fates.isEmpty() || client.isStopped();
                 this.largestToken = leases.stream()
                         .filter(l -> l.lease.name().equals(name))
                         .mapToLong(l -> l.lease.token())
                         .max()
                         .orElse(0);
-                this.future = client.engine.acquireAsync(name, terms, this.patience);
+                this.future = client.engine.acquireAsync(name, options, this.patience);
             }
         }
 
@@ -162,7 +162,7 @@ class ScheduleTest extends VirtualTimeProperty {
                     // Sometimes a line, whose waiters get turns of one claim.
                     for (int many = random.nextInt(5) == 0 ? 5 : 1; many > 0; many--) {
                         say("acquire " + client.number + " " + name + " patience " + patience + " most " + most);
-                        waits.add(new Wait(client, name, patience, new Terms(LEASE, most)));
+                        waits.add(new Wait(client, name, patience, new LeaseOptions(LEASE, most)));
                     }
                 }
             } else if (kind < 40) {
@@ -221,7 +221,10 @@ class ScheduleTest extends VirtualTimeProperty {
                 if (!client.fates.contains(SimulatedClient.Fate.HUNG)) { // adopt has no way round a backend that hangs
                     try {
                         client.engine
-                                .adopt(Ticket.parse(ticket.ticket()), ticket.ticket(), new Terms(LEASE, Nanos.FOREVER))
+                                .adopt(
+                                        Ticket.parse(ticket.ticket()),
+                                        ticket.ticket(),
+                                        new LeaseOptions(LEASE, Nanos.FOREVER))
                                 .ifPresent(lease -> {
                                     adoptions++;
                                     took(client, lease, 0, null, ticket.bounded());

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 /** One claim for several leases of a client, in turn: what it may, what it must not, and what it costs the store. */
 class TurnsTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
-    private static final Terms TERMS = new Terms(LEASE, Nanos.FOREVER);
+    private static final LeaseOptions TERMS = new LeaseOptions(LEASE, Nanos.FOREVER);
     private static final String EMPTY = "holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0";
 
     private final VirtualTime world = new VirtualTime();
@@ -53,8 +53,8 @@ class TurnsTest {
         world.advance(Duration.ofMillis(millis));
     }
 
-    private CompletableFuture<Optional<Lease>> ask(SimulatedClient client, Terms terms) {
-        return client.engine.acquireAsync("n", terms, Nanos.FOREVER);
+    private CompletableFuture<Optional<Lease>> ask(SimulatedClient client, LeaseOptions options) {
+        return client.engine.acquireAsync("n", options, Nanos.FOREVER);
     }
 
     private CompletableFuture<Boolean> letGo(SimulatedClient client, Lease lease) {
@@ -80,11 +80,11 @@ class TurnsTest {
     /**
      * Waiters of one client, the first of whom holds a claim for which the store was asked when all of them stood in line.
      */
-    private List<CompletableFuture<Optional<Lease>>> line(SimulatedClient client, Terms... terms) {
+    private List<CompletableFuture<Optional<Lease>>> line(SimulatedClient client, LeaseOptions... options) {
         CompletableFuture<Optional<Lease>> before = ask(client, TERMS);
         advance(10);
         List<CompletableFuture<Optional<Lease>>> line = new ArrayList<>();
-        for (Terms each : terms) {
+        for (LeaseOptions each : options) {
             line.add(ask(client, each));
         }
         release(client, before.join().orElseThrow());
@@ -92,8 +92,8 @@ class TurnsTest {
         return line;
     }
 
-    private static Terms[] all(int many) {
-        return Collections.nCopies(many, TERMS).toArray(Terms[]::new);
+    private static LeaseOptions[] all(int many) {
+        return Collections.nCopies(many, TERMS).toArray(LeaseOptions[]::new);
     }
 
     private static Lease lease(CompletableFuture<Optional<Lease>> of) {
@@ -212,8 +212,9 @@ class TurnsTest {
     /** The time for which it may be held at most counts from its own beginning, and is renewed for if need be. */
     @Test
     void holdAtMostCountsAnew() {
-        Terms bounded = new Terms(LEASE, LEASE.toNanos());
-        List<CompletableFuture<Optional<Lease>>> line = line(a, bounded, bounded, new Terms(LEASE, 500_000_000L));
+        LeaseOptions bounded = new LeaseOptions(LEASE, LEASE.toNanos());
+        List<CompletableFuture<Optional<Lease>>> line =
+                line(a, bounded, bounded, new LeaseOptions(LEASE, 500_000_000L));
         Lease first = lease(line.get(0));
         advance(80);
         release(a, first);
@@ -292,9 +293,9 @@ class TurnsTest {
     @Test
     void notWhenARenewalIsDue() {
         Duration shortLease = Duration.ofMillis(300);
-        Terms terms = new Terms(shortLease, Nanos.FOREVER);
+        LeaseOptions options = new LeaseOptions(shortLease, Nanos.FOREVER);
         for (int used : new int[] {89, 90}) {
-            List<CompletableFuture<Optional<Lease>>> line = line(a, terms, terms);
+            List<CompletableFuture<Optional<Lease>>> line = line(a, options, options);
             Lease first = lease(line.get(0));
             world.advance(Duration.ofNanos(holdOf(first).grant().since() + used * 1_000_000L - world.nanoTime()));
             release(a, first);
@@ -344,7 +345,7 @@ class TurnsTest {
     /** A lease of another length is a claim of its own. */
     @Test
     void notForAnotherLength() {
-        Terms longer = new Terms(LEASE.multipliedBy(2), Nanos.FOREVER);
+        LeaseOptions longer = new LeaseOptions(LEASE.multipliedBy(2), Nanos.FOREVER);
         List<CompletableFuture<Optional<Lease>>> line = line(a, TERMS, longer, longer, TERMS);
         for (int i = 0; i < 4; i++) {
             Lease lease = lease(line.get(i));

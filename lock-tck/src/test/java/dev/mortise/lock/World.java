@@ -224,7 +224,7 @@ public final class World {
                 largestToken(name),
                 // Before the call, which takes the next fate; and calls of before may still be under way.
                 !of.fates.isEmpty() || time.nanoTime() < faults.getOrDefault(of, 0L),
-                of.engine.acquireAsync(name, new Terms(LEASE, Nanos.FOREVER), asked)));
+                of.engine.acquireAsync(name, new LeaseOptions(LEASE, Nanos.FOREVER), asked)));
     }
 
     public void release(int client, String name) {
@@ -300,7 +300,7 @@ public final class World {
         try {
             String ticket = holder.get().lease.detach();
             heir.engine
-                    .adopt(Ticket.parse(ticket), ticket, new Terms(LEASE, Nanos.FOREVER))
+                    .adopt(Ticket.parse(ticket), ticket, new LeaseOptions(LEASE, Nanos.FOREVER))
                     .ifPresent(lease -> {
                         adoptions++;
                         Known known = new Known(heir, lease, largestToken);

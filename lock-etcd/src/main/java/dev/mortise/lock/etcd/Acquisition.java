@@ -18,20 +18,20 @@ final class Acquisition {
 
     private static final Duration QUARANTINE_CHECK = Duration.ofMillis(250);
 
-    private final LineWatches lines;
+    private final QueueWatches lines;
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final LeasePool pool;
     private final Claims claims;
     private final Quarantine quarantine;
 
-    Acquisition(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine) {
+    Acquisition(Settings settings, Requests requests, LeasePool pool, Claims claims, Quarantine quarantine) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.pool = pool;
         this.claims = claims;
         this.quarantine = quarantine;
-        lines = new LineWatches(wire.transport()::watch);
+        lines = new QueueWatches(requests.transport()::watch);
     }
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
@@ -54,11 +54,11 @@ final class Acquisition {
                     return attempt;
                 }
             }
-            throw Failures.late(wire.transport().server(), true, null);
+            throw Failures.late(requests.transport().server(), true, null);
         } catch (StoreFailure e) {
             throw (claims.isClosed() ? StoreFailure.closed() : e)
                     .orEffect(e.mayHaveTakenEffect() || claims.get(claim) != null)
-                    .toException(wire.shown(), "acquire " + settings.keys(claim.name()));
+                    .toException(requests.shown(), "acquire " + settings.keys(claim.name()));
         }
     }
 
@@ -67,7 +67,7 @@ final class Acquisition {
         ClaimState earlier = claims.get(claim);
         return earlier != null
                 && earlier.needsMarker(settings.now())
-                && !wire.read(Ops.key(earlier.marker()), limit).isEmpty();
+                && !requests.read(Ops.key(earlier.marker()), limit).isEmpty();
     }
 
     private ClaimState stateOf(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
@@ -84,7 +84,7 @@ final class Acquisition {
     /** Returns null if the position was lost. */
     private @Nullable Attempt attempt(ClaimState state, Deadline patience, Deadline whole)
             throws StoreFailure, InterruptedException {
-        QueueEntry entry = new QueueEntry(settings, wire, pool, claims, quarantine, state);
+        QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, state);
         try {
             QueueView view = entry.enter(patience.isOver(), settings.step(whole));
             if (view != null && state.token() == 0) {
@@ -92,7 +92,7 @@ final class Acquisition {
                 return held(view);
             }
             if (view != null) {
-                view = new QueueWait(settings, wire, lines, entry, patience).run(view);
+                view = new QueueWait(settings, requests, lines, entry, patience).run(view);
             }
             Attempt granted = view != null && view.isFirst() ? entry.grant(settings.step(whole)) : null;
             if (granted != null) {

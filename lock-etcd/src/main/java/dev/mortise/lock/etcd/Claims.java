@@ -29,12 +29,12 @@ final class Claims {
     private final AtomicLong serials = new AtomicLong();
     private volatile boolean closed;
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final LeasePool pool;
 
-    Claims(Settings settings, Wire wire, LeasePool pool) {
+    Claims(Settings settings, Requests requests, LeasePool pool) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.pool = pool;
     }
 
@@ -82,7 +82,7 @@ final class Claims {
         state.beginCreate();
         SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();
         long sent = settings.now();
-        Call<Result> call = wire.txn(request);
+        Call<Result> call = requests.txn(request);
         try {
             Result result = call.await(limit);
             state.lease().confirm(keepAlive, result.term());
@@ -112,20 +112,20 @@ final class Claims {
         }
         long seconds = Math.max(1, TimeUnit.NANOSECONDS.toSeconds(state.timerLength(since) + 999_999_999));
         try {
-            Ttl forKey = wire.grant(seconds).await(limit);
-            Ttl forMarker = wire.grant(seconds).await(limit);
+            Ttl forKey = requests.grant(seconds).await(limit);
+            Ttl forMarker = requests.grant(seconds).await(limit);
             long length = TimeUnit.SECONDS.toNanos(Math.min(forKey.seconds(), forMarker.seconds()));
             if (!state.beginTimer(new ClaimState.Timer(since + length, length))) {
                 return;
             }
             long sent = settings.now();
-            if (wire.txn(state.move(forKey.lease(), forMarker.lease()))
+            if (requests.txn(state.move(forKey.lease(), forMarker.lease()))
                     .await(limit)
                     .succeeded()) {
                 state.movedToTimer(sent);
             }
         } catch (StoreFailure e) {
-            LOG.log(Level.DEBUG, wire.shown() + ": a crash may block " + state.keys() + " beyond its deadline", e);
+            LOG.log(Level.DEBUG, requests.shown() + ": a crash may block " + state.keys() + " beyond its deadline", e);
         }
     }
 
@@ -141,7 +141,7 @@ final class Claims {
         }
         settle(state, limit);
         long bound = state.revisionBound();
-        wire.txn(TxnRequest.newBuilder()
+        requests.txn(TxnRequest.newBuilder()
                         .addCompare(Ops.createdBefore(state.key(), bound))
                         .addCompare(Ops.createdBefore(state.marker(), bound))
                         .addAllSuccess(deletes(state.keys(), state.claim())))
@@ -166,10 +166,10 @@ final class Claims {
         RequestOp read = Ops.get(state.key());
         Result result;
         try {
-            result = wire.txn(List.of(state.isInDoubt() ? state.cancelCreates() : read))
+            result = requests.txn(List.of(state.isInDoubt() ? state.cancelCreates() : read))
                     .await(limit);
         } catch (Failures.LeaseGone e) {
-            result = wire.txn(List.of(read)).await(limit);
+            result = requests.txn(List.of(read)).await(limit);
         }
         state.boundBy(result.revision() + 1);
     }
@@ -183,7 +183,7 @@ final class Claims {
             if (!lease.beginInspection(settings.now())) {
                 continue;
             }
-            for (String key : wire.keysOf(lease.id()).await(Deadline.after(settings.budget()))) {
+            for (String key : requests.keysOf(lease.id()).await(Deadline.after(settings.budget()))) {
                 if (key.startsWith(settings.firstKey()) && !contains(key)) {
                     removeStray(key, lease, Deadline.after(settings.budget()));
                 }
@@ -197,10 +197,10 @@ final class Claims {
         if (keys == null) {
             return; // A tombstone.
         }
-        for (Entry entry : wire.read(Ops.key(key), limit)) {
+        for (Entry entry : requests.read(Ops.key(key), limit)) {
             // Since the lease was read, the owner may have rejoined the queue, or the key may have become a ticket.
             if (entry.lease() == lease.id() && !contains(key)) {
-                wire.txn(TxnRequest.newBuilder()
+                requests.txn(TxnRequest.newBuilder()
                                 .addCompare(Ops.unchanged(entry))
                                 .addSuccess(Ops.delete(key))
                                 .addSuccess(Ops.delete(keys.marker(keys.owner(key)))))

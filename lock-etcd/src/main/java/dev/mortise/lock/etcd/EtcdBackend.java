@@ -33,7 +33,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     /** Opening has at least so long: a JVM that is new loads all of gRPC in it. */
     private static final Duration OPENING = Duration.ofSeconds(10);
 
-    private final Wire wire;
+    private final Requests requests;
     private final Settings settings;
     private final Claims claims;
     private final Keeper keeper;
@@ -48,16 +48,16 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     EtcdBackend(Transport transport, Settings settings) {
         this.settings = settings;
-        wire = new Wire(transport, settings.resendAfter());
-        LeasePool pool = new LeasePool(wire, settings::now);
-        claims = new Claims(settings, wire, pool);
-        Quarantine quarantine = new Quarantine(wire, claims);
-        keeper = new Keeper(settings, wire, claims, quarantine);
-        acquisition = new Acquisition(settings, wire, pool, claims, quarantine);
-        release = new Release(settings, wire, claims);
-        handover = new Handover(settings, wire, pool, claims, quarantine);
-        holders = new Holders(settings, wire, quarantine);
-        marks = new Marks(settings, wire);
+        requests = new Requests(transport, settings.resendAfter());
+        LeasePool pool = new LeasePool(requests, settings::now);
+        claims = new Claims(settings, requests, pool);
+        Quarantine quarantine = new Quarantine(requests, claims);
+        keeper = new Keeper(settings, requests, claims, quarantine);
+        acquisition = new Acquisition(settings, requests, pool, claims, quarantine);
+        release = new Release(settings, requests, claims);
+        handover = new Handover(settings, requests, pool, claims, quarantine);
+        holders = new Holders(settings, requests, quarantine);
+        marks = new Marks(settings, requests);
     }
 
     /** Looks whether the store can be used at all, and which leases it gives; closes this if not. */
@@ -65,17 +65,17 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         boolean fine = false;
         try (Deadline limit =
                 Deadline.uninterruptible(settings.budget().compareTo(OPENING) < 0 ? OPENING : settings.budget())) {
-            versions = wire.transport().probe(limit);
+            versions = requests.transport().probe(limit);
             // Fails if the user may not read the keys.
-            wire.read(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1), limit);
+            requests.read(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1), limit);
             // etcd raises the length to its minimum, and the lease then expires by itself.
             guarantees =
-                    guarantees(Duration.ofSeconds(wire.grant(1).await(limit).seconds()));
+                    guarantees(Duration.ofSeconds(requests.grant(1).await(limit).seconds()));
             keeper.start();
             fine = true;
             return this;
         } catch (StoreFailure e) {
-            throw e.withoutEffect().toException(wire.shown(), "open");
+            throw e.withoutEffect().toException(requests.shown(), "open");
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         } finally {
@@ -118,7 +118,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     @Override
     public String toString() {
-        return wire.shown();
+        return requests.shown();
     }
 
     @Override
@@ -128,7 +128,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     @Override
     public Renewal renew(Collection<Grant> grants) {
-        return new RenewalBatch(settings, wire, claims).renew(grants);
+        return new RenewalBatch(settings, requests, claims).renew(grants);
     }
 
     @Override
@@ -171,7 +171,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         try {
             keeper.close();
         } finally {
-            wire.transport().close();
+            requests.transport().close();
         }
     }
 

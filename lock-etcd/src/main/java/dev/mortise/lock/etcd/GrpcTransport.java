@@ -178,22 +178,22 @@ final class GrpcTransport implements Transport {
     }
 
     @Override
-    public Watching watch(String key) {
+    public KeyWatch watch(String key) {
         return subscribe(WatchCreateRequest.newBuilder().setKey(Ops.bytes(key)), null);
     }
 
     @Override
-    public Watching watch(KeyRange keys, Watching.Departures to) {
+    public KeyWatch watch(KeyRange keys, KeyWatch.Departures to) {
         return subscribe(
                 WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), to);
     }
 
-    private Watching subscribe(WatchCreateRequest.Builder request, Watching.@Nullable Departures to) {
+    private KeyWatch subscribe(WatchCreateRequest.Builder request, KeyWatch.@Nullable Departures to) {
         WatchStream stream = stream();
         if (stream != null) {
             return stream.watch(request, to);
         }
-        Watching ended = new Watching(closed -> {});
+        KeyWatch ended = new KeyWatch(closed -> {});
         ended.end();
         return ended;
     }

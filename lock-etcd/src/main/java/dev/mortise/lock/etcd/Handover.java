@@ -20,14 +20,14 @@ import java.util.Optional;
  */
 final class Handover {
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final LeasePool pool;
     private final Claims claims;
     private final Quarantine quarantine;
 
-    Handover(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine) {
+    Handover(Settings settings, Requests requests, LeasePool pool, Claims claims, Quarantine quarantine) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.pool = pool;
         this.claims = claims;
         this.quarantine = quarantine;
@@ -51,7 +51,7 @@ final class Handover {
                 throw StoreFailure.closed().orEffect(true);
             }
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), "detach " + settings.keys(grant.name()));
+            throw e.toException(requests.shown(), "detach " + settings.keys(grant.name()));
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -60,8 +60,8 @@ final class Handover {
     private void moveToOwnLease(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
         // A delayed create could otherwise bring the key back on the shared lease, with nobody to remove it.
         claims.settle(state, limit);
-        long lease = wire.grant(state.lease().seconds()).await(limit).lease();
-        if (!wire.txn(state.move(lease, lease)).await(limit).succeeded()) {
+        long lease = requests.grant(state.lease().seconds()).await(limit).lease();
+        if (!requests.txn(state.move(lease, lease)).await(limit).succeeded()) {
             throw ended();
         }
     }
@@ -91,7 +91,7 @@ final class Handover {
             }
             return Optional.empty();
         } catch (StoreFailure e) {
-            throw e.orEffect(claims.get(heir) != null).toException(wire.shown(), "adopt " + keys);
+            throw e.orEffect(claims.get(heir) != null).toException(requests.shown(), "adopt " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -101,7 +101,7 @@ final class Handover {
     private boolean mayAdopt(StoredLayout keys, Grant held, Claim heir, Deadline limit)
             throws StoreFailure, InterruptedException {
         List<Entry> oldest =
-                QueueView.of(wire.read(Ops.oldest(keys, 2), limit), 0).ahead();
+                QueueView.of(requests.read(Ops.oldest(keys, 2), limit), 0).ahead();
         long first = oldest.stream().mapToLong(Entry::created).min().orElse(0);
         return oldest.stream()
                 .filter(entry -> entry.created() == first)
@@ -178,10 +178,10 @@ final class Handover {
     /** @param retry whether the lease is from an earlier call, and must start again */
     private Optional<Grant> confirm(ClaimState heir, boolean retry, Deadline limit)
             throws StoreFailure, InterruptedException {
-        QueueEntry entry = new QueueEntry(settings, wire, pool, claims, quarantine, heir);
+        QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, heir);
         if (retry) {
             long sent = settings.now();
-            heir.lease().answered(sent, wire.keepAlive(heir.lease().id()).await(limit));
+            heir.lease().answered(sent, requests.keepAlive(heir.lease().id()).await(limit));
             QueueView view = entry.read(limit);
             if (view == null || !view.isFirst()) {
                 return Optional.empty();

@@ -23,19 +23,19 @@ final class Holders {
     static final int PAGE = 500;
 
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final Quarantine quarantine;
 
-    Holders(Settings settings, Wire wire, Quarantine quarantine) {
+    Holders(Settings settings, Requests requests, Quarantine quarantine) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.quarantine = quarantine;
     }
 
     Optional<Holder> of(String name) {
         StoredLayout keys = settings.keys(Claim.requireName(name));
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            List<Entry> head = QueueView.of(wire.read(Ops.oldest(keys, QueueView.LIMIT), limit), 0)
+            List<Entry> head = QueueView.of(requests.read(Ops.oldest(keys, QueueView.LIMIT), limit), 0)
                     .ahead();
             try {
                 quarantine.check(keys, head, limit);
@@ -47,7 +47,7 @@ final class Holders {
                     ? Optional.empty()
                     : Optional.of(holder(keys, key.get(), left(key.get().lease(), limit)));
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), "read the holder of " + keys);
+            throw e.toException(requests.shown(), "read the holder of " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -71,7 +71,7 @@ final class Holders {
             }
             return found;
         } catch (StoreFailure e) {
-            throw e.withoutEffect().toException(wire.shown(), "list locks");
+            throw e.withoutEffect().toException(requests.shown(), "list locks");
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -83,7 +83,7 @@ final class Holders {
     private Page page(String cursor, String end) throws StoreFailure, InterruptedException {
         List<Entry> entries;
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            entries = wire.read(Ops.range(cursor, end).setLimit(PAGE), limit);
+            entries = requests.read(Ops.range(cursor, end).setLimit(PAGE), limit);
         }
         Map<String, List<Entry>> queues = new LinkedHashMap<>();
         for (Entry entry : entries) {
@@ -102,7 +102,7 @@ final class Holders {
         // The page may end inside this queue, before its oldest key.
         StoredLayout keys = settings.keys(cut.get());
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-            queues.put(cut.get(), wire.read(Ops.range(keys.start(), keys.end()), limit));
+            queues.put(cut.get(), requests.read(Ops.range(keys.start(), keys.end()), limit));
         }
         return new Page(queues, keys.end());
     }
@@ -144,7 +144,7 @@ final class Holders {
     /** In seconds; 0 if it has ended since. */
     private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         try {
-            return Math.max(0, wire.timeToLive(lease).await(limit).seconds());
+            return Math.max(0, requests.timeToLive(lease).await(limit).seconds());
         } catch (Failures.LeaseGone e) {
             return 0;
         }

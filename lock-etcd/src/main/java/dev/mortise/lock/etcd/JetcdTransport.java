@@ -37,7 +37,7 @@ final class JetcdTransport implements Transport {
 
     private final ClusterId cluster = new ClusterId();
     private final AtomicInteger connection = new AtomicInteger();
-    private final Map<Watching, Watch.Watcher> watchers = new ConcurrentHashMap<>();
+    private final Map<KeyWatch, Watch.Watcher> watchers = new ConcurrentHashMap<>();
     private volatile boolean closed;
     private final Client client;
     private final String prefix;
@@ -184,8 +184,8 @@ final class JetcdTransport implements Transport {
     }
 
     @Override
-    public Watching watch(String key) {
-        Watching watching = new Watching(this::cancel);
+    public KeyWatch watch(String key) {
+        KeyWatch watching = new KeyWatch(this::cancel);
         Watch.Listener listener = Watch.listener(
                 response -> {
                     if (response.getEvents().isEmpty()) {
@@ -211,11 +211,11 @@ final class JetcdTransport implements Transport {
 
     /** jetcd resumes a broken watch by itself, and hides what it missed. */
     @Override
-    public @Nullable Watching watch(KeyRange keys, Watching.Departures to) {
+    public @Nullable KeyWatch watch(KeyRange keys, KeyWatch.Departures to) {
         return null;
     }
 
-    private void cancel(Watching watching) {
+    private void cancel(KeyWatch watching) {
         Watch.Watcher watcher = watchers.remove(watching);
         if (watcher != null) {
             watcher.close();
@@ -255,6 +255,6 @@ final class JetcdTransport implements Transport {
     @Override
     public void close() {
         closed = true;
-        watchers.keySet().forEach(Watching::end);
+        watchers.keySet().forEach(KeyWatch::end);
     }
 }

@@ -36,13 +36,13 @@ final class Keeper {
     private String cursor;
 
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final Claims claims;
     private final Quarantine quarantine;
 
-    Keeper(Settings settings, Wire wire, Claims claims, Quarantine quarantine) {
+    Keeper(Settings settings, Requests requests, Claims claims, Quarantine quarantine) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.claims = claims;
         this.quarantine = quarantine;
         nextSweep = settings.now() + SWEEP_INTERVAL;
@@ -78,7 +78,7 @@ final class Keeper {
         } catch (StoreFailure | RuntimeException e) {
             LOG.log(
                     e instanceof StoreFailure ? Level.DEBUG : Level.WARNING,
-                    wire.shown() + ": cleanup failed; retrying",
+                    requests.shown() + ": cleanup failed; retrying",
                     e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -93,7 +93,7 @@ final class Keeper {
             if (e.isTransient()) {
                 throw e;
             }
-            LOG.log(Level.DEBUG, wire.shown() + ": cannot remove a claim of " + state.keys() + "; retrying", e);
+            LOG.log(Level.DEBUG, requests.shown() + ": cannot remove a claim of " + state.keys() + "; retrying", e);
             TimeUnit.MILLISECONDS.sleep(TICK_MILLIS);
         }
     }
@@ -102,8 +102,8 @@ final class Keeper {
     private void sweep() throws StoreFailure, InterruptedException {
         nextSweep = settings.now() + SWEEP_INTERVAL;
         Deadline limit = Deadline.after(settings.budget());
-        List<Entry> page = wire.read(Ops.range(cursor, settings.endKey()).setLimit(Wire.BATCH), limit);
-        cursor = page.size() < Wire.BATCH
+        List<Entry> page = requests.read(Ops.range(cursor, settings.endKey()).setLimit(Requests.BATCH), limit);
+        cursor = page.size() < Requests.BATCH
                 ? settings.firstKey()
                 : page.get(page.size() - 1).key();
         if (quarantine.sweep(page, limit)) {
@@ -120,14 +120,14 @@ final class Keeper {
             if (state.isInDoubt()) {
                 operations.add(state.cancelCreates());
             }
-            calls.add(wire.txn(operations));
+            calls.add(requests.txn(operations));
         }
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
             for (Call<Result> call : calls) {
                 try {
-                    call.await(limit, wire.transport().servers());
+                    call.await(limit, requests.transport().servers());
                 } catch (StoreFailure e) {
-                    LOG.log(Level.DEBUG, wire.shown() + ": a claim is left to expire", e);
+                    LOG.log(Level.DEBUG, requests.shown() + ": a claim is left to expire", e);
                 }
             }
         } catch (InterruptedException e) {

@@ -23,11 +23,11 @@ final class LeasePool {
     /** The requests in progress: grants by length, and keep-alives by lease. */
     private final Map<Object, CountDownLatch> inProgress = new ConcurrentHashMap<>();
 
-    private final Wire wire;
+    private final Requests requests;
     private final LongSupplier ticker;
 
-    LeasePool(Wire wire, LongSupplier ticker) {
-        this.wire = wire;
+    LeasePool(Requests requests, LongSupplier ticker) {
+        this.requests = requests;
         this.ticker = ticker;
     }
 
@@ -56,7 +56,7 @@ final class LeasePool {
     /** A lease outside the pool, for one claim. */
     SharedLease takeUnshared(long seconds, Deadline limit) throws StoreFailure, InterruptedException {
         long sent = ticker.getAsLong();
-        return new SharedLease(wire.grant(seconds).await(limit), sent);
+        return new SharedLease(requests.grant(seconds).await(limit), sent);
     }
 
     /** Sends a keep-alive if a quarter of the lease has passed. Returns false if the lease has ended. */
@@ -65,7 +65,7 @@ final class LeasePool {
         while (!lease.isGone() && lease.age(now) > lease.nanos() / 4) {
             once(lease, limit, () -> {
                 long sent = ticker.getAsLong();
-                lease.answered(sent, wire.keepAlive(lease.id()).await(limit));
+                lease.answered(sent, requests.keepAlive(lease.id()).await(limit));
             });
         }
         return !lease.isGone();
@@ -113,7 +113,7 @@ final class LeasePool {
     /** Runs the request, or waits for the thread that already does. The caller then rechecks its condition. */
     private void once(Object key, Deadline limit, Request request) throws StoreFailure, InterruptedException {
         if (limit.isOver()) {
-            throw Failures.late(wire.transport().server(), false, null);
+            throw Failures.late(requests.transport().server(), false, null);
         }
         CountDownLatch own = new CountDownLatch(1);
         CountDownLatch other = inProgress.putIfAbsent(key, own);

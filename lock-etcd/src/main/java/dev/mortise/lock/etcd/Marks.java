@@ -18,11 +18,11 @@ final class Marks {
     private static final Pattern VALUE = Pattern.compile(StoredLayout.FORMAT + "(\\d{1,18}):(.+)");
 
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
 
-    Marks(Settings settings, Wire wire) {
+    Marks(Settings settings, Requests requests) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
     }
 
     OptionalLong advance(Claim by, long from, long to) {
@@ -45,7 +45,7 @@ final class Marks {
                             true,
                             null);
                 }
-                Call<Result> call = wire.txn(TxnRequest.newBuilder()
+                Call<Result> call = requests.txn(TxnRequest.newBuilder()
                         .addCompare(
                                 stored.isEmpty()
                                         ? Ops.absent(key)
@@ -60,7 +60,8 @@ final class Marks {
                 stored = result.reads().get(0);
             }
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), (from < 0 ? "read" : "set") + " the mark of " + settings.keys(by.name()));
+            throw e.toException(
+                    requests.shown(), (from < 0 ? "read" : "set") + " the mark of " + settings.keys(by.name()));
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -68,7 +69,7 @@ final class Marks {
 
     private List<Entry> read(String key, Deadline limit) throws StoreFailure, InterruptedException {
         try {
-            return wire.read(Ops.key(key), limit);
+            return requests.read(Ops.key(key), limit);
         } catch (StoreFailure e) {
             throw e.withoutEffect();
         }

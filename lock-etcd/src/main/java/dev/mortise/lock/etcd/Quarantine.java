@@ -21,11 +21,11 @@ final class Quarantine {
     private static final long LONGEST_ALERT = TimeUnit.SECONDS.toNanos(30);
 
     private volatile Deadline alert = Deadline.after(0);
-    private final Wire wire;
+    private final Requests requests;
     private final Claims claims;
 
-    Quarantine(Wire wire, Claims claims) {
-        this.wire = wire;
+    Quarantine(Requests requests, Claims claims) {
+        this.requests = requests;
         this.claims = claims;
     }
 
@@ -34,7 +34,7 @@ final class Quarantine {
         if (part.isEmpty() || orphans(part).isEmpty()) {
             return;
         }
-        List<Entry> queue = wire.read(Ops.oldest(keys, 0), limit);
+        List<Entry> queue = requests.read(Ops.oldest(keys, 0), limit);
         long firstLive = queue.stream()
                 .filter(entry -> !StoredLayout.isMarker(entry.key()))
                 .mapToLong(Entry::created)
@@ -73,7 +73,7 @@ final class Quarantine {
         }
         // A claim key may be on another page.
         List<Entry> known = new ArrayList<>(suspects);
-        wire.txn(suspects.stream()
+        requests.txn(suspects.stream()
                         .map(marker -> Ops.get(StoredLayout.claimKey(marker.key())))
                         .toList())
                 .await(limit)
@@ -101,7 +101,7 @@ final class Quarantine {
             long seconds = StoredLayout.seconds(orphan.value());
             Long lease = leases.get(seconds);
             if (lease == null) {
-                lease = wire.grant(seconds).await(limit).lease();
+                lease = requests.grant(seconds).await(limit).lease();
                 leases.put(seconds, lease);
             }
             try {
@@ -114,7 +114,7 @@ final class Quarantine {
 
     /** The first client wins, so that later ones cannot prolong the quarantine. */
     private void update(Entry orphan, RequestOp change, Deadline limit) throws StoreFailure, InterruptedException {
-        wire.txn(TxnRequest.newBuilder().addCompare(Ops.unchanged(orphan)).addSuccess(change))
+        requests.txn(TxnRequest.newBuilder().addCompare(Ops.unchanged(orphan)).addSuccess(change))
                 .await(limit);
     }
 }

@@ -15,15 +15,21 @@ import org.jspecify.annotations.Nullable;
  */
 final class QueueEntry {
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final LeasePool pool;
     private final Claims claims;
     private final Quarantine quarantine;
     private final ClaimState state;
 
-    QueueEntry(Settings settings, Wire wire, LeasePool pool, Claims claims, Quarantine quarantine, ClaimState state) {
+    QueueEntry(
+            Settings settings,
+            Requests requests,
+            LeasePool pool,
+            Claims claims,
+            Quarantine quarantine,
+            ClaimState state) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.pool = pool;
         this.claims = claims;
         this.quarantine = quarantine;
@@ -45,9 +51,9 @@ final class QueueEntry {
             return read(limit);
         }
         RangeRequest.Builder head = Ops.oldest(state.keys(), QueueView.LIMIT);
-        boolean comparesQueue = ifFree && wire.transport().supportsRanges();
+        boolean comparesQueue = ifFree && requests.transport().supportsRanges();
         if (ifFree && !comparesQueue && !state.isInDoubt()) {
-            List<Entry> others = wire.read(head, limit);
+            List<Entry> others = requests.read(head, limit);
             if (!others.isEmpty()
                     && others.stream().noneMatch(entry -> entry.key().equals(state.marker()))) {
                 return view(others, 0, limit);
@@ -112,7 +118,7 @@ final class QueueEntry {
      */
     @Nullable
     QueueView readAfterEvent(Deadline limit) throws StoreFailure, InterruptedException {
-        List<List<Entry>> reads = wire.txn(List.of(
+        List<List<Entry>> reads = requests.txn(List.of(
                         Ops.get(Ops.key(state.key()).setSerializable(true)), Ops.get(ahead().setSerializable(true))))
                 .await(limit)
                 .reads();
@@ -131,7 +137,7 @@ final class QueueEntry {
         claims.startTimerIfDue(state, limit.part(limit.left() / 2));
         while (settings.now() - state.since() > state.lease().nanos() / 2) {
             if (limit.isOver()) {
-                throw Failures.late(wire.transport().server(), true, null);
+                throw Failures.late(requests.transport().server(), true, null);
             }
             if (read(limit) == null) {
                 return null;
@@ -148,7 +154,8 @@ final class QueueEntry {
         }
         SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();
         long sent = settings.now();
-        Result result = wire.txn(List.of(Ops.get(state.key()), Ops.get(also))).await(limit);
+        Result result =
+                requests.txn(List.of(Ops.get(state.key()), Ops.get(also))).await(limit);
         state.lease().confirm(keepAlive, result.term());
         if (!state.isShownBy(result.reads().get(0))) {
             return null;

@@ -20,14 +20,14 @@ final class QueueWait {
     private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
     private @Nullable Deadline outageEnd;
     private final Settings settings;
-    private final Wire wire;
-    private final LineWatches lines;
+    private final Requests requests;
+    private final QueueWatches lines;
     private final QueueEntry entry;
     private final Deadline patience;
 
-    QueueWait(Settings settings, Wire wire, LineWatches lines, QueueEntry entry, Deadline patience) {
+    QueueWait(Settings settings, Requests requests, QueueWatches lines, QueueEntry entry, Deadline patience) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.lines = lines;
         this.entry = entry;
         this.patience = patience;
@@ -60,7 +60,7 @@ final class QueueWait {
     private @Nullable QueueView follow(QueueView entered) throws StoreFailure, InterruptedException {
         ClaimState state = entry.state();
         QueueView view = entered;
-        try (LineWatches.Place place = view.revision() == 0 ? null : lines.join(state.keys(), state.key())) {
+        try (QueueWatches.Place place = view.revision() == 0 ? null : lines.join(state.keys(), state.key())) {
             if (place != null && place.begun(watchLimit())) {
                 boolean follows = place.follows(view);
                 if (!follows) {
@@ -84,8 +84,8 @@ final class QueueWait {
     /** Watches the nearest key ahead. Returns when another watch is needed. */
     private @Nullable QueueView watch(QueueView last) throws StoreFailure, InterruptedException {
         String key = last.nearest().key();
-        int connection = wire.transport().connection();
-        try (Watching watch = wire.transport().watch(key)) {
+        int connection = requests.transport().connection();
+        try (KeyWatch watch = requests.transport().watch(key)) {
             boolean begun = watch.begun(watchLimit());
             QueueView view = entry.read(settings.step(patience));
             outageEnd = null;
@@ -97,7 +97,7 @@ final class QueueWait {
                 return view;
             }
             backoff.reset();
-            while (connection == wire.transport().connection()) {
+            while (connection == requests.transport().connection()) {
                 if (watch.await(nextCheck())) {
                     return entry.readAfterEvent(settings.step(patience));
                 }
@@ -128,7 +128,8 @@ final class QueueWait {
     }
 
     private Deadline watchLimit() {
-        return patience.part(Math.min(wire.resendAfter(), entry.state().lease().nanos() / 4));
+        return patience.part(
+                Math.min(requests.resendAfter(), entry.state().lease().nanos() / 4));
     }
 
     private Deadline nextCheck() {

@@ -25,12 +25,12 @@ final class Release {
     record Successor(Claim claim, Consumer<Attempt> passed) {}
 
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final Claims claims;
 
-    Release(Settings settings, Wire wire, Claims claims) {
+    Release(Settings settings, Requests requests, Claims claims) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.claims = claims;
     }
 
@@ -60,7 +60,7 @@ final class Release {
                 state.endRelease();
             }
         } catch (StoreFailure e) {
-            throw e.toException(wire.shown(), "release " + keys);
+            throw e.toException(requests.shown(), "release " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -73,7 +73,7 @@ final class Release {
      */
     private boolean delete(StoredLayout keys, Claim claim, @Nullable ClaimState state, boolean repeated, Deadline limit)
             throws StoreFailure, InterruptedException {
-        Call<Result> call = wire.txn(readAndDelete(keys, claim));
+        Call<Result> call = requests.txn(readAndDelete(keys, claim));
         Result result = call.await(limit);
         if (state != null) {
             claims.forget(state);
@@ -103,7 +103,7 @@ final class Release {
 
     /** Returns null if the successor must send its own request. */
     private @Nullable ClaimState prepare(ClaimState state, Claim next, Deadline limit) throws InterruptedException {
-        if (!wire.transport().supportsRanges()
+        if (!requests.transport().supportsRanges()
                 || state.token() == 0
                 || next.limit().isPresent()
                 || next.lease().compareTo(Settings.LONGEST) > 0) {

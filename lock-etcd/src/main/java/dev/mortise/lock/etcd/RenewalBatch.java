@@ -34,13 +34,13 @@ final class RenewalBatch {
     private final List<Held> expired = new ArrayList<>();
     private @Nullable StoreFailure failure;
     private final Settings settings;
-    private final Wire wire;
+    private final Requests requests;
     private final Claims claims;
     private final long started;
 
-    RenewalBatch(Settings settings, Wire wire, Claims claims) {
+    RenewalBatch(Settings settings, Requests requests, Claims claims) {
         this.settings = settings;
-        this.wire = wire;
+        this.requests = requests;
         this.claims = claims;
         started = settings.now();
     }
@@ -48,7 +48,7 @@ final class RenewalBatch {
     Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
         if (claims.isClosed()) {
-            throw StoreFailure.closed().toException(wire.shown(), tried);
+            throw StoreFailure.closed().toException(requests.shown(), tried);
         }
         List<Held> pending = new ArrayList<>();
         for (Grant grant : grants) {
@@ -76,9 +76,9 @@ final class RenewalBatch {
             throw new IllegalStateException(e);
         }
         if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
-            throw (failure == null ? Failures.late(wire.transport().server(), true, null) : failure)
+            throw (failure == null ? Failures.late(requests.transport().server(), true, null) : failure)
                     .orEffect(true)
-                    .toException(wire.shown(), tried);
+                    .toException(requests.shown(), tried);
         }
         return Renewal.of(live, ended);
     }
@@ -95,7 +95,8 @@ final class RenewalBatch {
             }
             List<Held> some =
                     window.stream().map(byLease::get).flatMap(List::stream).toList();
-            for (Read read : split(some, Wire.BATCH).stream().map(this::read).toList()) {
+            for (Read read :
+                    split(some, Requests.BATCH).stream().map(this::read).toList()) {
                 Result result = await(read.call(), limit);
                 for (int i = 0; result != null && i < read.claims().size(); i++) {
                     Held held = read.claims().get(i);
@@ -123,7 +124,7 @@ final class RenewalBatch {
             if (earlier != null && sent - earlier.sent() < lease.nanos() / 4) {
                 answered.put(lease, earlier);
             } else {
-                calls.put(lease, wire.keepAlive(lease.id()));
+                calls.put(lease, requests.keepAlive(lease.id()));
             }
         }
         for (Map.Entry<SharedLease, Call<Ttl>> call : calls.entrySet()) {
@@ -139,7 +140,8 @@ final class RenewalBatch {
     private Read read(List<Held> some) {
         return new Read(
                 some,
-                wire.txn(some.stream().map(held -> Ops.get(held.state().key())).toList()));
+                requests.txn(
+                        some.stream().map(held -> Ops.get(held.state().key())).toList()));
     }
 
     /**

@@ -43,7 +43,7 @@ interface Transport extends AutoCloseable {
      */
     void failOver(int connection, boolean silent);
 
-    /** Whether transactions can compare a key range, and {@link #watch(KeyRange, Watching.Departures)} works. */
+    /** Whether transactions can compare a key range, and {@link #watch(KeyRange, KeyWatch.Departures)} works. */
     boolean supportsRanges();
 
     CompletableFuture<Result> txn(TxnRequest request);
@@ -58,11 +58,11 @@ interface Transport extends AutoCloseable {
     CompletableFuture<List<String>> keysOf(long lease);
 
     /** Watches for the deletion of a key. */
-    Watching watch(String key);
+    KeyWatch watch(String key);
 
     /** Watches for all deletions in a queue, without gaps. Returns null if that is not supported. */
     @Nullable
-    Watching watch(KeyRange keys, Watching.Departures to);
+    KeyWatch watch(KeyRange keys, KeyWatch.Departures to);
 
     /** Checks the servers at connect, and returns the versions that they report. */
     Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException;

@@ -43,12 +43,12 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     }
 
     private final class Subscription {
-        final Watching watching = new Watching(closed -> remove(this));
-        final Watching.@Nullable Departures to;
+        final KeyWatch watching = new KeyWatch(closed -> remove(this));
+        final KeyWatch.@Nullable Departures to;
         long id = -1;
         boolean unwanted;
 
-        Subscription(Watching.@Nullable Departures to) {
+        Subscription(KeyWatch.@Nullable Departures to) {
             this.to = to;
         }
 
@@ -85,7 +85,7 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     }
 
     /** Watches from the current revision, because etcd delivers past events only every 100 ms. */
-    Watching watch(WatchCreateRequest.Builder request, Watching.@Nullable Departures to) {
+    KeyWatch watch(WatchCreateRequest.Builder request, KeyWatch.@Nullable Departures to) {
         Subscription subscription = new Subscription(to);
         synchronized (this) {
             if (!over.get()) {

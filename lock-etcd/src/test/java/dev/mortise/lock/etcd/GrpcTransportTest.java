@@ -22,7 +22,7 @@ class GrpcTransportTest {
         List<Connections.Address> nobody = List.of(
                 new Connections.Address("127.0.0.1", Ports.free()), new Connections.Address("127.0.0.1", Ports.free()));
         Connections connections = new Connections("etcd://nobody", nobody, null, Duration.ofMillis(250));
-        Transport wire = new GrpcTransport(connections, new Login(connections, null, () -> ""), 1);
+        Transport requests = new GrpcTransport(connections, new Login(connections, null, () -> ""), 1);
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> all = new ArrayList<>();
         AtomicBoolean over = new AtomicBoolean();
@@ -31,16 +31,16 @@ class GrpcTransportTest {
             all.add(threads.submit(() -> {
                 while (!over.get()) {
                     if (beats) {
-                        wire.keepAlive(1).cancel(false);
+                        requests.keepAlive(1).cancel(false);
                     } else {
-                        wire.watch("k").close();
+                        requests.watch("k").close();
                     }
                 }
             }));
         }
         TimeUnit.SECONDS.sleep(1);
         // From now on every stream ends at once.
-        threads.submit(wire::close).get(60, TimeUnit.SECONDS);
+        threads.submit(requests::close).get(60, TimeUnit.SECONDS);
         TimeUnit.SECONDS.sleep(1);
         over.set(true);
         for (Future<?> each : all) {

@@ -43,11 +43,11 @@ final class Intercepted {
     }
 
     /** A watch that is established and reports nothing. */
-    private static Watching silentWatch(Object[] arguments) {
+    private static KeyWatch silentWatch(Object[] arguments) {
         if (arguments.length == 2) {
-            ((Watching.Departures) arguments[1]).begun(0);
+            ((KeyWatch.Departures) arguments[1]).begun(0);
         }
-        Watching watching = new Watching(closed -> {});
+        KeyWatch watching = new KeyWatch(closed -> {});
         watching.begin();
         return watching;
     }

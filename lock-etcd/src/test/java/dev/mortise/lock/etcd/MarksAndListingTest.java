@@ -140,10 +140,10 @@ class MarksAndListingTest extends InterceptedFixture {
     @Test
     void aListingFindsHoldersBehindFullPagesOfMarksAndWaiters() {
         enqueue("a", "z-holder");
-        for (int batch = 0; batch * Wire.BATCH <= Holders.PAGE; batch++) {
+        for (int batch = 0; batch * Requests.BATCH <= Holders.PAGE; batch++) {
             for (String start : List.of("mortise///mark/", "mortise//a/")) {
                 String stem = start + batch + "-";
-                putAll(IntStream.range(0, Wire.BATCH)
+                putAll(IntStream.range(0, Requests.BATCH)
                         .mapToObj(i -> Ops.put(stem + i, "1:30", 0))
                         .toList());
             }

@@ -149,9 +149,9 @@ final class Acquisition {
                     null,
                     // No request may outlast the patience plus one call timeout.
                     end.plus(callTimeout).part(callTimeout),
-                    (link, wait) -> {
+                    (connection, wait) -> {
                         long since = settings.context().nanoTime();
-                        Object answer = link.run(
+                        Object answer = connection.run(
                                 wait,
                                 Script.ACQUIRE,
                                 acquireKeys(keys, claim.owner()),
@@ -164,10 +164,10 @@ final class Acquisition {
                         }
                         Grant grant = claim.granted(Duration.ofMillis(lease), Replies.token(answer, tried), since);
                         if (Thread.interrupted()) {
-                            release.giveBack(link, wait, keys, claim);
+                            release.giveBack(connection, wait, keys, claim);
                             throw new InterruptedException();
                         }
-                        replication.require(link, wait, keys, claim, "the lock");
+                        replication.require(connection, wait, keys, claim, "the lock");
                         return new Reply(grant, 0, since);
                     });
         } catch (StoreFailure e) {
@@ -200,12 +200,12 @@ final class Acquisition {
         return release.onReply(
                 keys,
                 connections.callUninterruptibly(
-                        settings.store(), "release " + keys, settings.slot(keys), (link, wait) -> {
+                        settings.store(), "release " + keys, settings.slot(keys), (connection, wait) -> {
                             if (once.getAndSet(true)) {
-                                return release.send(link, wait, keys, claim.owner());
+                                return release.send(connection, wait, keys, claim.owner());
                             }
                             long since = settings.context().nanoTime();
-                            List<Object> both = link.exchange(
+                            List<Object> both = connection.exchange(
                                     wait,
                                     List.of(
                                             release.request(keys, claim.owner()),
@@ -224,11 +224,11 @@ final class Acquisition {
                                         Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
                             } else if (both.get(1) instanceof JedisDataException e
                                     && Failures.answered(e).mayHaveTakenEffect()) {
-                                Object unused = release.send(link, wait, keys, next.owner());
+                                Object unused = release.send(connection, wait, keys, next.owner());
                             } // Otherwise nothing was granted, and the waiter sends its own request.
                             Object answer = both.get(0);
                             if (answer instanceof JedisNoScriptException) {
-                                return release.send(link, wait, keys, claim.owner());
+                                return release.send(connection, wait, keys, claim.owner());
                             }
                             if (answer instanceof JedisDataException e) {
                                 throw e;
@@ -244,9 +244,9 @@ final class Acquisition {
         long lease = Settings.leaseMillis(heir);
         StoredLayout keys = settings.keys(heir.name());
         String tried = "adopt " + keys;
-        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (link, wait) -> {
+        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (connection, wait) -> {
             long since = settings.context().nanoTime();
-            Object answer = link.run(
+            Object answer = connection.run(
                     wait,
                     Script.ADOPT,
                     List.of(keys.lock(), keys.fence(), keys.released(heir.owner())),
@@ -262,7 +262,7 @@ final class Acquisition {
                 return Optional.<Grant>empty();
             }
             Grant grant = heir.granted(Duration.ofMillis(lease), Replies.token(answer, tried), since);
-            replication.require(link, wait, keys, heir, "the hand-over");
+            replication.require(connection, wait, keys, heir, "the hand-over");
             return Optional.of(grant);
         });
     }

@@ -40,7 +40,7 @@ final class Connections implements AutoCloseable {
 
     /** What a call does with its connection. */
     interface Exchange<T> {
-        T on(Link link, Deadline wait) throws StoreFailure, InterruptedException;
+        T on(TimedConnection connection, Deadline wait) throws StoreFailure, InterruptedException;
     }
 
     /** The target of a Cluster's {@code MOVED} or {@code ASK}. */
@@ -69,9 +69,9 @@ final class Connections implements AutoCloseable {
 
     private final Servers servers;
     private final Duration callTimeout;
-    private final Background background = new Background();
+    private final BackgroundTasks background = new BackgroundTasks();
     private final Watchdog watchdog;
-    private final Borrowing borrowing;
+    private final Borrower borrowing;
     private final Map<LaneOf, Semaphore> lanes = new ConcurrentHashMap<>();
 
     // Guarded by this.
@@ -85,7 +85,7 @@ final class Connections implements AutoCloseable {
         this.servers = servers;
         this.callTimeout = callTimeout;
         watchdog = new Watchdog(callTimeout);
-        borrowing = new Borrowing(servers, config, background, watchdog);
+        borrowing = new Borrower(servers, config, background, watchdog);
     }
 
     /** See {@link Watchdog#start}. */
@@ -93,7 +93,7 @@ final class Connections implements AutoCloseable {
         watchdog.start(chore);
     }
 
-    Background background() {
+    BackgroundTasks background() {
         return background;
     }
 
@@ -220,26 +220,26 @@ final class Connections implements AutoCloseable {
                             null);
         }
         try {
-            Link link = borrowing.borrow(server, wait);
+            TimedConnection connection = borrowing.borrow(server, wait);
             try {
-                link.asking = asking;
-                return exchange.on(link, wait);
+                connection.asking = asking;
+                return exchange.on(connection, wait);
             } catch (JedisDataException e) {
                 throw e;
             } catch (JedisException e) {
-                link.kill();
-                if (!link.hasSent()) {
+                connection.kill();
+                if (!connection.hasSent()) {
                     throw e;
                 }
                 borrowing.distrust(server);
                 var unused = refresh(server);
                 throw Failures.disconnected(e, true, server.toString());
             } catch (ClassCastException | IndexOutOfBoundsException | NumberFormatException e) {
-                link.kill();
+                connection.kill();
                 throw new StoreFailure(
                         "invalid response from " + server, "check that the address is that of a Redis server", true, e);
             } finally {
-                borrowing.giveBack(link);
+                borrowing.giveBack(connection);
             }
         } finally {
             permits.release();
@@ -268,7 +268,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** Borrows a connection to subscribe on, from any master: a Cluster broadcasts messages. */
-    Link borrowAny(Deadline wait) throws StoreFailure, InterruptedException {
+    TimedConnection borrowAny(Deadline wait) throws StoreFailure, InterruptedException {
         List<HostAndPort> masters = new ArrayList<>(servers.masters());
         Collections.shuffle(masters);
         if (masters.size() > 1) {
@@ -282,7 +282,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** Borrows a connection for exclusive use, until {@link #giveBack}. */
-    Link borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
+    TimedConnection borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return borrowing.borrow(server, wait);
         } catch (JedisException e) {
@@ -290,8 +290,8 @@ final class Connections implements AutoCloseable {
         }
     }
 
-    void giveBack(Link link) {
-        borrowing.giveBack(link);
+    void giveBack(TimedConnection connection) {
+        borrowing.giveBack(connection);
     }
 
     /** Ends the calls in progress. */

@@ -39,7 +39,8 @@ final class Listing {
                 settings.store(),
                 "read the holder of " + keys,
                 settings.slot(keys),
-                (link, wait) -> decode((List<?>) link.run(wait, Script.HOLDER, List.of(keys.lock()), List.of())));
+                (connection, wait) ->
+                        decode((List<?>) connection.run(wait, Script.HOLDER, List.of(keys.lock()), List.of())));
     }
 
     Map<String, Holder> holders(String prefix, int limit) {
@@ -73,19 +74,19 @@ final class Listing {
                 .add(StoredLayout.lockPattern(settings.prefix(), prefix))
                 .add("COUNT")
                 .add(KEYS_PER_SCAN);
-        return call(slot, (link, wait) -> {
-            if (previous != null && !previous.server().equals(link.server)) {
+        return call(slot, (connection, wait) -> {
+            if (previous != null && !previous.server().equals(connection.server)) {
                 // A cursor has no meaning on another server.
                 throw StoreFailure.temporary("the master changed during the scan", "try again", false, null);
             }
-            List<?> reply = (List<?>) link.exchange(wait, request);
+            List<?> reply = (List<?>) connection.exchange(wait, request);
             List<String> names = new ArrayList<>();
             for (Object key : (List<?>) reply.get(1)) {
                 StoredLayout.nameOfLock(settings.prefix(), Replies.text(key))
                         .filter(name -> name.startsWith(prefix))
                         .ifPresent(names::add);
             }
-            return new Page(link.server, Replies.text(reply.get(0)), names);
+            return new Page(connection.server, Replies.text(reply.get(0)), names);
         });
     }
 
@@ -96,7 +97,7 @@ final class Listing {
             List<CommandArguments> requests = batch.stream()
                     .map(name -> Script.HOLDER.run(List.of(settings.keys(name).lock()), List.of()))
                     .toList();
-            List<Object> replies = call(slot, (link, wait) -> link.exchange(wait, requests));
+            List<Object> replies = call(slot, (connection, wait) -> connection.exchange(wait, requests));
             for (int i = 0; i < batch.size() && found.size() < limit; i++) {
                 String name = batch.get(i);
                 // After an error reply, a call of its own loads the script, follows the redirect, or throws.

@@ -20,15 +20,15 @@ final class Marks {
         StoredLayout keys = settings.keys(by.name());
         List<String> arguments = List.of(by.owner(), String.valueOf(from), String.valueOf(to));
         String tried = (from < 0 ? "read" : "advance") + " the mark of " + keys;
-        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (link, wait) -> {
-            List<?> reply = (List<?>) link.run(wait, Script.ADVANCE, List.of(keys.mark()), arguments);
+        return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (connection, wait) -> {
+            List<?> reply = (List<?>) connection.run(wait, Script.ADVANCE, List.of(keys.mark()), arguments);
             if (reply.size() == 2) {
                 throw Replies.otherFormat(Replies.text(reply.get(1)));
             }
             if (!reply.isEmpty()) {
                 return OptionalLong.of(Long.parseLong(Replies.text(reply.get(0))));
             }
-            replicas.requireForMark(link, wait);
+            replicas.requireForMark(connection, wait);
             return OptionalLong.empty();
         });
     }

@@ -72,18 +72,19 @@ final class Probe {
     }
 
     private void look(Connections servers, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
-        Link link = servers.borrow(at, wait);
+        TimedConnection connection = servers.borrow(at, wait);
         try {
-            look(link, wait);
+            look(connection, wait);
         } finally {
-            servers.giveBack(link);
+            servers.giveBack(connection);
         }
     }
 
     /** Returns null if the server refuses the command, closes the connection at it, or ignores it, as proxies do. */
-    private static @Nullable Object advisory(Link link, Deadline wait, CommandArguments request) throws StoreFailure {
+    private static @Nullable Object advisory(TimedConnection connection, Deadline wait, CommandArguments request)
+            throws StoreFailure {
         try {
-            return link.exchange(wait.part(wait.left() / 2), request);
+            return connection.exchange(wait.part(wait.left() / 2), request);
         } catch (JedisException e) {
             if (e instanceof JedisDataException reply && Failures.code(reply).equals("NOAUTH")) {
                 throw Failures.answered(reply);
@@ -93,9 +94,9 @@ final class Probe {
         }
     }
 
-    private void look(Link link, Deadline wait) throws StoreFailure {
-        String server = String.valueOf(link.server);
-        if (!(advisory(link, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
+    private void look(TimedConnection connection, Deadline wait) throws StoreFailure {
+        String server = String.valueOf(connection.server);
+        if (!(advisory(connection, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
             LOG.log(
                     Level.WARNING,
                     store + ": " + server + ": role, version, maxmemory-policy and persistence not checked,"
@@ -112,7 +113,7 @@ final class Probe {
             tellOfPersistence(
                     server,
                     advisory(
-                            link,
+                            connection,
                             wait,
                             new CommandArguments(Protocol.Command.CONFIG)
                                     .add("GET")

@@ -44,7 +44,7 @@ final class Release {
                 settings.store(),
                 "release " + keys,
                 settings.slot(keys),
-                (link, wait) -> send(link, wait, keys, claim.owner()));
+                (connection, wait) -> send(connection, wait, keys, claim.owner()));
         if (!unanswered.isEmpty()) {
             unanswered.remove(claim.owner());
         }
@@ -68,17 +68,17 @@ final class Release {
     }
 
     /** Releases over the acquire's connection. If that fails, the engine retries. */
-    void giveBack(Link link, Deadline wait, StoredLayout keys, Claim claim) {
+    void giveBack(TimedConnection connection, Deadline wait, StoredLayout keys, Claim claim) {
         try {
-            Object unused = send(link, wait, keys, claim.owner());
+            Object unused = send(connection, wait, keys, claim.owner());
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);
         }
     }
 
     /** Returns the script's reply: a number, or an error text. */
-    Object send(Link link, Deadline wait, StoredLayout keys, String owner) {
-        Object told = link.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseWords(keys, owner));
+    Object send(TimedConnection connection, Deadline wait, StoredLayout keys, String owner) {
+        Object told = connection.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseWords(keys, owner));
         return told instanceof byte[] ? told : (Long) told;
     }
 

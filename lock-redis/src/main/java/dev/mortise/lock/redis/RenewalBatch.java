@@ -65,7 +65,7 @@ final class RenewalBatch {
      */
     private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
             throws StoreFailure, InterruptedException {
-        Background background = connections.background();
+        BackgroundTasks background = connections.background();
         // Slightly shorter, so that the caller learns the cause of a timeout.
         Deadline limit = Deadline.after(wait.left() / 16 * 15);
         List<CompletableFuture<?>> calls = new ArrayList<>();
@@ -105,7 +105,7 @@ final class RenewalBatch {
                     group.get(0).slot(),
                     target,
                     wait,
-                    (link, limit) -> exchange(link, limit, group, answers));
+                    (connection, limit) -> exchange(connection, limit, group, answers));
         } catch (StoreFailure e) {
             answers.failed(e);
         } catch (InterruptedException | RuntimeException e) {
@@ -114,11 +114,12 @@ final class RenewalBatch {
         return Map.of();
     }
 
-    private Map<Redirect, List<Asked>> exchange(Link link, Deadline wait, List<Asked> group, Answers answers) {
+    private Map<Redirect, List<Asked>> exchange(
+            TimedConnection connection, Deadline wait, List<Asked> group, Answers answers) {
         long since = settings.context().nanoTime();
-        List<Object> replies = send(link, wait, group);
+        List<Object> replies = send(connection, wait, group);
         boolean durable = replies.stream().anyMatch(reply -> reply instanceof Long lease && lease > 0)
-                && replication.acknowledged(link, wait);
+                && replication.acknowledged(connection, wait);
         Map<Redirect, List<Asked>> redirected = new LinkedHashMap<>();
         JedisDataException error = null;
         boolean answered = false;
@@ -142,7 +143,7 @@ final class RenewalBatch {
             }
         }
         if (redirected.keySet().stream().anyMatch(target -> !target.asking())) {
-            var unused = connections.refresh(link.server);
+            var unused = connections.refresh(connection.server);
         }
         if (error != null && (Failures.isDemoted(error) || (!answered && redirected.isEmpty()))) {
             throw error;
@@ -151,15 +152,15 @@ final class RenewalBatch {
     }
 
     /** Resends each request that got NOSCRIPT with the script's text: every shard has its own script cache. */
-    private static List<Object> send(Link link, Deadline wait, List<Asked> group) {
-        List<Object> replies = new ArrayList<>(link.exchange(
+    private static List<Object> send(TimedConnection connection, Deadline wait, List<Asked> group) {
+        List<Object> replies = new ArrayList<>(connection.exchange(
                 wait, group.stream().map(asked -> request(asked, false)).toList()));
         List<Integer> again = IntStream.range(0, replies.size())
                 .filter(i -> replies.get(i) instanceof JedisNoScriptException)
                 .boxed()
                 .toList();
         if (!again.isEmpty()) {
-            List<Object> more = link.exchange(
+            List<Object> more = connection.exchange(
                     wait, again.stream().map(i -> request(group.get(i), true)).toList());
             for (int i = 0; i < again.size(); i++) {
                 replies.set(again.get(i), more.get(i));

@@ -24,19 +24,20 @@ final class Replicas {
     }
 
     /** Whether the preceding writes on this connection reached enough replicas in time. */
-    boolean acknowledged(Link link, Deadline wait) {
-        return settings.replicas() == 0 || waitForReplicas(link, wait) >= settings.replicas();
+    boolean acknowledged(TimedConnection connection, Deadline wait) {
+        return settings.replicas() == 0 || waitForReplicas(connection, wait) >= settings.replicas();
     }
 
     /** Releases a new grant and throws, unless enough replicas acknowledge it. */
-    void require(Link link, Deadline wait, StoredLayout keys, Claim claim, String what) throws StoreFailure {
+    void require(TimedConnection connection, Deadline wait, StoredLayout keys, Claim claim, String what)
+            throws StoreFailure {
         if (settings.replicas() == 0) {
             return;
         }
         long acknowledged = 0;
         JedisDataException error = null;
         try {
-            acknowledged = waitForReplicas(link, wait);
+            acknowledged = waitForReplicas(connection, wait);
             if (acknowledged >= settings.replicas()) {
                 return;
             }
@@ -45,7 +46,7 @@ final class Replicas {
         }
         boolean undone = false;
         try {
-            Object unused = release.send(link, wait, keys, claim.owner());
+            Object unused = release.send(connection, wait, keys, claim.owner());
             undone = true;
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "release of a grant with too few replicas", e);
@@ -65,9 +66,9 @@ final class Replicas {
     }
 
     /** Throws unless enough replicas acknowledge a mark. The mark stays, and its owner may retry. */
-    void requireForMark(Link link, Deadline wait) throws StoreFailure {
+    void requireForMark(TimedConnection connection, Deadline wait) throws StoreFailure {
         try {
-            if (acknowledged(link, wait)) {
+            if (acknowledged(connection, wait)) {
                 return;
             }
         } catch (JedisDataException e) {
@@ -81,9 +82,9 @@ final class Replicas {
     }
 
     /** Uses half of the remaining time, and leaves the rest for a release. */
-    private long waitForReplicas(Link link, Deadline wait) {
+    private long waitForReplicas(TimedConnection connection, Deadline wait) {
         long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
-        Object answer = link.exchange(
+        Object answer = connection.exchange(
                 wait,
                 new CommandArguments(Protocol.Command.WAIT)
                         .add(settings.replicas())

@@ -8,7 +8,7 @@ import redis.clients.jedis.HostAndPort;
 
 /**
  * A deployment as Jedis sees it: its pools and its topology. Thread-safe. The methods that may block have no time
- * limit, so they run in the {@link Background}.
+ * limit, so they run in the {@link BackgroundTasks}.
  */
 interface Servers extends AutoCloseable {
     /** The master of a slot, as far as it is known. Does not block. */

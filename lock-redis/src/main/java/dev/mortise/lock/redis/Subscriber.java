@@ -75,24 +75,24 @@ final class Subscriber {
             mutex.unlock();
         }
         if (current != null) {
-            current.link.kill();
+            current.connection.kill();
         }
     }
 
     private final class Session extends JedisPubSub {
-        private final Link link;
+        private final TimedConnection connection;
         private volatile boolean open;
         private int unanswered;
         private long heard = System.nanoTime();
 
-        Session(Link link) {
-            this.link = link;
+        Session(TimedConnection connection) {
+            this.connection = connection;
         }
 
         /** Requires the mutex. The connection is killed unless the responses arrive within the call timeout. */
         private void expect(int responses) {
             if (unanswered == 0 && responses > 0) {
-                link.arm(System.nanoTime() + callTimeout);
+                connection.arm(System.nanoTime() + callTimeout);
             }
             unanswered += responses;
         }
@@ -101,14 +101,14 @@ final class Subscriber {
         private void answered() {
             heard = System.nanoTime();
             if (unanswered > 0 && --unanswered == 0) {
-                link.disarm();
+                connection.disarm();
             }
         }
 
         @Override
         public void onSubscribe(String channel, int count) {
             // Jedis reconnects if the link was killed before the first SUBSCRIBE.
-            link.requireOpen();
+            connection.requireOpen();
             boolean first = !open;
             open = true;
             mutex.lock();
@@ -224,11 +224,11 @@ final class Subscriber {
         Session made = null;
         boolean worked = false;
         try {
-            Link link;
+            TimedConnection connection;
             try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
-                link = servers.borrowAny(wait);
+                connection = servers.borrowAny(wait);
             }
-            made = new Session(link);
+            made = new Session(connection);
             String[] channels;
             mutex.lock();
             try {
@@ -244,7 +244,7 @@ final class Subscriber {
             } finally {
                 mutex.unlock();
             }
-            made.proceed(link.connection(), channels);
+            made.proceed(connection.jedis(), channels);
             worked = true;
             return true;
         } catch (JedisException e) {
@@ -263,8 +263,8 @@ final class Subscriber {
                 mutex.unlock();
             }
             if (made != null) {
-                made.link.kill();
-                servers.giveBack(made.link);
+                made.connection.kill();
+                servers.giveBack(made.connection);
             }
         }
     }
@@ -289,10 +289,10 @@ final class Subscriber {
                 mutex.unlock();
             }
             if (!added.isEmpty()) {
-                current.link.write(() -> current.subscribe(added.toArray(String[]::new)));
+                current.connection.write(() -> current.subscribe(added.toArray(String[]::new)));
             }
             if (!removed.isEmpty()) {
-                current.link.write(() -> current.unsubscribe(removed.toArray(String[]::new)));
+                current.connection.write(() -> current.unsubscribe(removed.toArray(String[]::new)));
             }
         } catch (JedisException e) {
             // Its reader notices as well, and wakes all.
@@ -345,7 +345,7 @@ final class Subscriber {
     private void ping(Session current, String channel) {
         sending.lock();
         try {
-            current.link.write(() -> current.subscribe(channel));
+            current.connection.write(() -> current.subscribe(channel));
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "subscribe again", e);
         } finally {

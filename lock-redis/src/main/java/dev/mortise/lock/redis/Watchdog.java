@@ -11,7 +11,7 @@ import java.util.concurrent.locks.LockSupport;
 final class Watchdog implements AutoCloseable {
     private static final long IDLE_STEP = TimeUnit.SECONDS.toNanos(1);
 
-    private final Set<Link> links = ConcurrentHashMap.newKeySet();
+    private final Set<TimedConnection> connections = ConcurrentHashMap.newKeySet();
     private final long step;
     private final Thread thread = Threads.daemon("mortise-redis-watch", this::run);
     private volatile Runnable chore = () -> {};
@@ -30,15 +30,15 @@ final class Watchdog implements AutoCloseable {
         thread.start();
     }
 
-    void add(Link link) {
-        links.add(link);
+    void add(TimedConnection connection) {
+        connections.add(connection);
         if (closed) {
-            link.kill();
+            connection.kill();
         }
     }
 
-    void remove(Link link) {
-        links.remove(link);
+    void remove(TimedConnection connection) {
+        connections.remove(connection);
     }
 
     /** A link has a new deadline. */
@@ -55,9 +55,9 @@ final class Watchdog implements AutoCloseable {
             chore.run();
             boolean armed = false;
             long now = System.nanoTime();
-            for (Link link : links) {
-                armed |= link.isArmed();
-                link.killIfLate(now);
+            for (TimedConnection connection : connections) {
+                armed |= connection.isArmed();
+                connection.killIfLate(now);
             }
             if (armed) {
                 watching = true;
@@ -73,6 +73,6 @@ final class Watchdog implements AutoCloseable {
     public void close() {
         closed = true;
         LockSupport.unpark(thread);
-        links.forEach(Link::kill);
+        connections.forEach(TimedConnection::kill);
     }
 }

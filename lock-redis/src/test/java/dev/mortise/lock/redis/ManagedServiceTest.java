@@ -87,7 +87,7 @@ class ManagedServiceTest {
 
     private static void follow(RedisServer replica, RedisServer master) {
         replica.ask("REPLICAOF", "127.0.0.1", String.valueOf(master.port()));
-        RedisFaults.awaitLink(replica);
+        RedisFaults.awaitReplication(replica);
     }
 
     private static void failOver(Endpoint endpoint, RedisServer from, RedisServer to) {

@@ -105,7 +105,7 @@ public final class RedisCluster implements Store {
                 .ignoreExceptions()
                 .until(() -> replicas.stream().noneMatch(RedisServer::isMaster)
                         && replicas.stream().allMatch(RedisCluster::isWell));
-        replicas.forEach(RedisFaults::awaitLink);
+        replicas.forEach(RedisFaults::awaitReplication);
     }
 
     private static boolean isWell(RedisServer node) {

@@ -87,7 +87,7 @@ public final class RedisFaults implements AutoCloseable {
         }
     }
 
-    static void awaitLink(RedisServer replica) {
+    static void awaitReplication(RedisServer replica) {
         await().atMost(Duration.ofSeconds(60))
                 .ignoreExceptions()
                 .until(() -> "up".equals(replica.info("replication").get("master_link_status")));

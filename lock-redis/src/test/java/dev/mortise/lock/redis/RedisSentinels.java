@@ -95,7 +95,7 @@ public final class RedisSentinels implements Store {
 
     private void follow(RedisServer replica, RedisServer master) {
         replica.ask("REPLICAOF", "127.0.0.1", port(master));
-        RedisFaults.awaitLink(replica);
+        RedisFaults.awaitReplication(replica);
     }
 
     private static Map<String, String> master(RedisServer sentinel) {
@@ -220,7 +220,7 @@ public final class RedisSentinels implements Store {
                             // Started anew it is one for itself.
                             follow(replica, leader);
                         }
-                        RedisFaults.awaitLink(replica);
+                        RedisFaults.awaitReplication(replica);
                     };
                 }
             }

@@ -284,7 +284,7 @@ class SentinelTest {
                 old.ask("REPLICAOF", "127.0.0.1", String.valueOf(next.port()));
                 assertThat(backend.renew(held.subList(0, 1)).live()).hasSize(1);
                 assertThat(holds(next, acquire(backend, "new-" + i).name())).isTrue();
-                RedisFaults.awaitLink(old);
+                RedisFaults.awaitReplication(old);
             }
             Grant heir = backend.adopt(held.get(2), claim("adopted")).orElseThrow();
             assertThat(heir.token()).isGreaterThan(held.get(2).token());

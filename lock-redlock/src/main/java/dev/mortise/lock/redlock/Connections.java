@@ -47,7 +47,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** A connection to this server. Nothing in it resends, pings, or keeps threads of its own. */
-    Link link(
+    ServerConnection connection(
             String host,
             int port,
             @Nullable TlsOptions tls,
@@ -78,7 +78,7 @@ final class Connections implements AutoCloseable {
             tls.identity().ifPresent(config::setSslKeyManagerFactory);
             tlsFailures = new TlsFailures(tls.identity().isPresent(), "redlock://");
         }
-        return new Link(shown, config, password, tlsFailures, timer, timeoutNanos);
+        return new ServerConnection(shown, config, password, tlsFailures, timer, timeoutNanos);
     }
 
     @Override

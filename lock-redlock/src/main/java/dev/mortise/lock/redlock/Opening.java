@@ -51,13 +51,13 @@ final class Opening {
     private final Alarm alarm;
 
     private final List<StoreUri.Host> hosts;
-    private final Wires wires;
-    private final List<Wire> opened = new CopyOnWriteArrayList<>();
+    private final Wires transports;
+    private final List<Transport> opened = new CopyOnWriteArrayList<>();
     private final Runnable onClose;
 
     interface Wires {
         /** A wire to each host, or the application's clients, which need no hosts. */
-        List<Wire> to(List<StoreUri.Host> hosts, long timeoutNanos);
+        List<Transport> to(List<StoreUri.Host> hosts, long timeoutNanos);
     }
 
     Opening(
@@ -68,7 +68,7 @@ final class Opening {
             BackendContext context,
             Alarm alarm,
             List<StoreUri.Host> hosts,
-            Wires wires,
+            Wires transports,
             Runnable onClose) {
         this.store = store;
         this.terms = terms;
@@ -77,7 +77,7 @@ final class Opening {
         this.requirements = new Requirements(acceptEviction, this::warn);
         this.alarm = alarm;
         this.hosts = hosts;
-        this.wires = wires;
+        this.transports = transports;
         this.onClose = onClose;
     }
 
@@ -114,9 +114,9 @@ final class Opening {
                 connector.alarm(),
                 uri.hosts(),
                 (hosts, timeout) -> {
-                    List<Wire> links = new ArrayList<>();
+                    List<Transport> connections = new ArrayList<>();
                     for (StoreUri.Host host : hosts) {
-                        links.add(connector.link(
+                        connections.add(connector.connection(
                                 host.name(),
                                 host.port().orElse(PORT),
                                 tls,
@@ -128,7 +128,7 @@ final class Opening {
                                 database,
                                 timeout));
                     }
-                    return links;
+                    return connections;
                 },
                 connector::close);
     }
@@ -206,12 +206,13 @@ final class Opening {
     }
 
     private Node formerMember(String address) {
-        Wire wire = wires.to(
+        Transport transport = transports
+                .to(
                         StoreUri.parse(PLAIN + "://" + address, Map.of()).hosts(),
                         context.callTimeout().toNanos())
                 .get(0);
-        opened.add(wire);
-        return new RedisNode(wire, new RedisNode.Twins());
+        opened.add(transport);
+        return new RedisNode(transport, new RedisNode.Twins());
     }
 
     private static List<String> lines(List<String> admitted, String done, String nothing) {
@@ -244,12 +245,12 @@ final class Opening {
         long timeout = RedlockBackend.nodeTimeout(context, terms.attemptMillis());
         RedisNode.Twins twins = new RedisNode.Twins();
         List<RedisNode> nodes = new ArrayList<>();
-        for (Wire wire : wires.to(hosts, timeout)) {
-            opened.add(wire);
-            nodes.add(new RedisNode(new CheckedWire(wire, requirements), twins));
+        for (Transport transport : transports.to(hosts, timeout)) {
+            opened.add(transport);
+            nodes.add(new RedisNode(new CheckedTransport(transport, requirements), twins));
         }
         Runnable close = () -> {
-            opened.forEach(Wire::close);
+            opened.forEach(Transport::close);
             onClose.run();
         };
         boolean done = false;

@@ -12,10 +12,10 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 
-/** A server behind a {@link Wire}: puts calls into keys and arguments of the scripts, and reads their answers. */
+/** A server behind a {@link Transport}: puts calls into keys and arguments of the scripts, and reads their answers. */
 final class RedisNode implements Node {
 
-    private final Wire wire;
+    private final Transport transport;
     private final Twins twins;
 
     /** Makes the names of our calls ours. */
@@ -28,8 +28,8 @@ final class RedisNode implements Node {
 
     private volatile String run = "";
 
-    RedisNode(Wire wire, Twins twins) {
-        this.wire = wire;
+    RedisNode(Transport transport, Twins twins) {
+        this.transport = transport;
         this.twins = twins;
     }
 
@@ -52,7 +52,7 @@ final class RedisNode implements Node {
 
     @Override
     public String name() {
-        return wire.name();
+        return transport.name();
     }
 
     @Override
@@ -253,7 +253,7 @@ final class RedisNode implements Node {
         });
     }
 
-    /** Completes when the server has passed the checks of its {@link CheckedWire} and is no other node's server. */
+    /** Completes when the server has passed the checks of its {@link CheckedTransport} and is no other node's server. */
     CompletableFuture<Boolean> probe() {
         return call(Script.PROBE, List.of(), List.of(), () -> true, a -> true);
     }
@@ -284,11 +284,12 @@ final class RedisNode implements Node {
             Wanted wanted,
             Function<List<Object>, T> reader,
             CompletableFuture<T> result) {
-        CompletableFuture<List<Object>> unused = wire.run(script, whole, keys, arguments)
+        CompletableFuture<List<Object>> unused = transport
+                .run(script, whole, keys, arguments)
                 .whenComplete((answer, failure) -> {
                     if (answer != null) {
                         read(answer, arguments.get(0), reader, result);
-                    } else if (failure != null && Failures.cause(failure) instanceof Wire.NoScript) {
+                    } else if (failure != null && Failures.cause(failure) instanceof Transport.NoScript) {
                         if (whole) {
                             result.completeExceptionally(new Silence("does not accept scripts", false, null));
                         } else if (!wanted.still()) {
@@ -316,7 +317,7 @@ final class RedisNode implements Node {
             harmless.set(1, "-");
             harmless.set(2, "0");
             harmless.set(4, "1");
-            CompletableFuture<List<Object>> unused = wire.run(script, true, keys, harmless);
+            CompletableFuture<List<Object>> unused = transport.run(script, true, keys, harmless);
         }
     }
 
@@ -324,7 +325,7 @@ final class RedisNode implements Node {
             List<Object> answer, String call, Function<List<Object>, T> reader, CompletableFuture<T> result) {
         try {
             if (!text(answer, 0).equals(call)) {
-                wire.distrust("received a response to a different request");
+                transport.distrust("received a response to a different request");
                 result.completeExceptionally(new Silence("its responses did not match the requests", true, null));
                 return;
             }

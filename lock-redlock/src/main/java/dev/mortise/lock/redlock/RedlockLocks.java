@@ -56,14 +56,14 @@ public final class RedlockLocks {
     }
 
     private static LockBackend open(List<RedissonClient> clients, Map<String, String> options, BackendContext context) {
-        List<Wire> wires = new ArrayList<>();
+        List<Transport> transports = new ArrayList<>();
         StringJoiner store = new StringJoiner(",", "redlock://", "");
         for (RedissonClient client : clients) {
-            Wire wire = new ClientWire(wires.size() + 1, client);
-            wires.add(wire);
-            store.add(wire.name());
+            Transport transport = new ClientTransport(transports.size() + 1, client);
+            transports.add(transport);
+            store.add(transport.name());
         }
-        Opening.requireCount(wires.size(), "the list of clients");
+        Opening.requireCount(transports.size(), "the list of clients");
         List<String> known = List.of(Opening.ATTEMPT.name(), Opening.LONGEST.name(), Opening.ACCEPT_EVICTION.name());
         for (String name : options.keySet()) {
             if (!known.contains(name)) {
@@ -86,7 +86,7 @@ public final class RedlockLocks {
                         context,
                         timer.alarm(),
                         List.of(),
-                        (hosts, timeout) -> wires,
+                        (hosts, timeout) -> transports,
                         timer::close)
                 .open();
     }

@@ -161,7 +161,7 @@ class ClockTest {
             List<Node> nodes = new ArrayList<>();
             for (RedisServer server : deployment.servers) {
                 nodes.add(new RedisNode(
-                        connector.link("127.0.0.1", server.port(), null, null, null, 0, 5_000_000_000L), twins));
+                        connector.connection("127.0.0.1", server.port(), null, null, null, 0, 5_000_000_000L), twins));
             }
             protocol = new Protocol(
                     nodes,

@@ -70,8 +70,8 @@ final class FiveServers implements Store, Faults {
         RedisNode.Twins twins = new RedisNode.Twins();
         long timeout = callTimeout.toNanos() / 4;
         List<Node> nodes = deployment.proxies.stream()
-                .map(each -> mistake.apply(
-                        new RedisNode(connector.link("127.0.0.1", each.port(), null, null, null, 0, timeout), twins)))
+                .map(each -> mistake.apply(new RedisNode(
+                        connector.connection("127.0.0.1", each.port(), null, null, null, 0, timeout), twins)))
                 .toList();
         Protocol protocol = new Protocol(
                 nodes,

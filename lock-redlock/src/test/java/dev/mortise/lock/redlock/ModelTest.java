@@ -47,7 +47,7 @@ class ModelTest {
     }
 
     /** The simplest way to a server: a connection for each call. */
-    private final class PlainWire implements Wire {
+    private final class PlainWire implements Transport {
         @Override
         public String name() {
             return "plain";

@@ -99,7 +99,8 @@ class OpeningTest {
             });
             server.start();
             RedisNode node = new RedisNode(
-                    connector.link("127.0.0.1", door.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(10)),
+                    connector.connection(
+                            "127.0.0.1", door.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(10)),
                     new RedisNode.Twins());
             assertThatThrownBy(() -> node.memory("").get(60, TimeUnit.SECONDS))
                     .hasCauseInstanceOf(Node.Silence.class)

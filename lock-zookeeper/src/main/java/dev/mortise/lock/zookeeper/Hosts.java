@@ -105,7 +105,7 @@ final class Hosts implements HostProvider {
         listener.connected();
     }
 
-    /** Always asks for a new connection; see {@link Link#kick}. */
+    /** Always asks for a new connection; see {@link SessionState#kick}. */
     @Override
     public boolean updateServerList(Collection<InetSocketAddress> ignored, InetSocketAddress current) {
         return true;

@@ -55,12 +55,12 @@ final class Keeper {
     private void tend(ClaimState state, long now, Map<Session, ClaimState> waiting) {
         synchronized (state) {
             Session session = state.session();
-            if (session != null && session.link().isExpired() && !state.isBusy()) {
+            if (session != null && session.state().isExpired() && !state.isBusy()) {
                 claims.drop(state);
                 return;
             }
             if (state.isBusy()) {
-                if (state.isWaiting() && session != null && !session.link().isDead()) {
+                if (state.isWaiting() && session != null && !session.state().isDead()) {
                     waiting.putIfAbsent(session, state);
                 }
                 return;

@@ -28,8 +28,8 @@ final class Probe {
                 Session first = new Session(connector, 0, asked, 1, context);
                 try {
                     Deadline until = last ? limit : Deadline.after(TimeUnit.MILLISECONDS.toNanos(asked));
-                    if (!until.get(first.link().opened())) {
-                        throw first.link().isRefused()
+                    if (!until.get(first.state().opened())) {
+                        throw first.state().isRefused()
                                 ? Failures.answered(Code.AUTHFAILED.intValue(), paths.root())
                                 : Failures.silence("the session ended at once");
                     }
@@ -50,8 +50,8 @@ final class Probe {
                                     + connector.whyNot((int)
                                             Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
                 } finally {
-                    if (first.link().opened().isDone()) {
-                        first.link().close(callTimeoutShare(context));
+                    if (first.state().opened().isDone()) {
+                        first.state().close(callTimeoutShare(context));
                     } else {
                         Sessions.closeElsewhere(first, context.callTimeout().toNanos());
                     }

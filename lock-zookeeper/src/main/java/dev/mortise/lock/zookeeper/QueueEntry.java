@@ -106,7 +106,7 @@ final class QueueEntry {
     /** For a repeated acquire: whether the earlier node still exists. */
     boolean placeKept() throws StoreFailure, InterruptedException {
         Session session = state.session();
-        if (session == null || session.link().isDead()) {
+        if (session == null || session.state().isDead()) {
             return false;
         }
         if (state.path() == null && !find(session, limit)) {
@@ -228,7 +228,7 @@ final class QueueEntry {
     }
 
     private boolean isOurs(Session session, @Nullable Stat stat) {
-        return stat != null && stat.getEphemeralOwner() == session.link().id();
+        return stat != null && stat.getEphemeralOwner() == session.state().id();
     }
 
     private boolean updateQueue(Reply children) throws StoreFailure {

@@ -87,8 +87,9 @@ final class QueueWait {
                 return refused();
             }
             // A local release reports the queue directly.
-            boolean all = ahead.size() <= Ahead.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
-            Ahead watched = new Ahead(
+            boolean all =
+                    ahead.size() <= Predecessors.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
+            Predecessors watched = new Predecessors(
                     path,
                     (all ? ahead : List.of(before))
                             .stream()
@@ -96,7 +97,7 @@ final class QueueWait {
                                     .toList(),
                     all);
             if (!awaitTurn(session, watched, before)) {
-                return session.link().isDead() ? null : refused();
+                return session.state().isDead() ? null : refused();
             }
             if (watched.isSure() && entry.isProven(session)) {
                 entry.knownFirst(own);
@@ -121,17 +122,18 @@ final class QueueWait {
     }
 
     /** Returns true when the nodes ahead may be gone, and false at the end of the patience or of the session. */
-    private boolean awaitTurn(Session session, Ahead ahead, String before) throws StoreFailure, InterruptedException {
+    private boolean awaitTurn(Session session, Predecessors ahead, String before)
+            throws StoreFailure, InterruptedException {
         boolean watched = false;
-        long connection = session.link().connection();
+        long connection = session.state().connection();
         Deadline nextCheck = Deadline.after(CHECK_INTERVAL);
         try {
             while (true) {
                 sessions.requireOpen();
-                if (session.link().isDead()) {
+                if (session.state().isDead()) {
                     return false;
                 }
-                if (session.link().disconnectedFor()
+                if (session.state().disconnectedFor()
                         > Nanos.of(settings.context().outageTolerance())) {
                     throw Failures.silence("no connection to a server");
                 }
@@ -139,7 +141,7 @@ final class QueueWait {
                     watched = watch(session, ahead);
                     if (!watched) {
                         ahead.doubt();
-                        if (!session.link().isDead()) {
+                        if (!session.state().isDead()) {
                             sessions.waitForConnection(session, watchLimit);
                         }
                         continue;
@@ -150,13 +152,13 @@ final class QueueWait {
                 if (left <= 0) {
                     return ahead.come.isDone();
                 }
-                if (session.link().connection() != connection) {
+                if (session.state().connection() != connection) {
                     // The client may be configured not to restore its watches.
                     ahead.doubt();
                     return true;
                 }
                 if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
-                        && settings.context().nanoTime() - session.link().lastAnswer() > settings.callTimeout()) {
+                        && settings.context().nanoTime() - session.state().lastAnswer() > settings.callTimeout()) {
                     throw Failures.silence("no response for longer than the session timeout");
                 }
                 if (nextCheck.isOver()) {
@@ -184,7 +186,7 @@ final class QueueWait {
     }
 
     /** Reads the watched nodes, without waiting. Unlike a listing, the cost does not grow with the queue. */
-    private static void check(Session session, Ahead ahead) {
+    private static void check(Session session, Predecessors ahead) {
         for (String path : ahead.left()) {
             Object unused = session.exists(path).thenAccept(reply -> {
                 if (reply.is(Code.NONODE)) {
@@ -196,7 +198,7 @@ final class QueueWait {
     }
 
     /** Sets all watches in one round trip. Returns false if the connection broke or the session ended. */
-    private boolean watch(Session session, Ahead ahead) throws StoreFailure, InterruptedException {
+    private boolean watch(Session session, Predecessors ahead) throws StoreFailure, InterruptedException {
         Map<String, CompletableFuture<Reply>> asked = new LinkedHashMap<>();
         for (String path : ahead.watched()) {
             // Not exists(), which would go on watching for a node that never comes.

@@ -130,7 +130,7 @@ final class Release {
             return limit.get(remove(state));
         } catch (TimeoutException e) {
             if (session != null) {
-                session.link().kick(asked);
+                session.state().kick(asked);
             }
             return null;
         }
@@ -148,7 +148,7 @@ final class Release {
         }
         sessions.requireOpen();
         if (session != null) {
-            session.link().awaitConnected(Math.min(limit.left(), 100_000_000));
+            session.state().awaitConnected(Math.min(limit.left(), 100_000_000));
         }
     }
 
@@ -159,7 +159,9 @@ final class Release {
         synchronized (state) {
             session = state.session();
             path = state.path();
-            if (session == null || session.link().isExpired() || session.link().isRefused()) {
+            if (session == null
+                    || session.state().isExpired()
+                    || session.state().isRefused()) {
                 if (!state.isBusy()) {
                     claims.drop(state);
                 }
@@ -195,7 +197,7 @@ final class Release {
     private static Removal removal(Reply reply, Session session) {
         boolean known = reply.isFine()
                 || reply.is(Code.NONODE)
-                || (reply.is(Code.SESSIONEXPIRED) && session.link().isExpired());
+                || (reply.is(Code.SESSIONEXPIRED) && session.state().isExpired());
         return new Removal(known, reply.isFine(), reply.code());
     }
 

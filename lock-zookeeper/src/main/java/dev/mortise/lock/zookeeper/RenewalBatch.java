@@ -48,7 +48,7 @@ final class RenewalBatch {
                 state.expireIfDue(now);
                 if (session == null || !state.holds(grant)) {
                     ended.add(grant);
-                } else if (session.link().isExpired()) {
+                } else if (session.state().isExpired()) {
                     claims.drop(state);
                     ended.add(grant);
                 } else if (!state.isOver()) {
@@ -108,7 +108,7 @@ final class RenewalBatch {
         /** Collects the results that arrive before the deadline. */
         void await(Deadline limit, List<Grant> live, List<Grant> ended) throws InterruptedException {
             while (!grants.isEmpty()) {
-                if (session.link().isExpired()) {
+                if (session.state().isExpired()) {
                     states.forEach(claims::drop);
                     ended.addAll(grants);
                     return;
@@ -121,7 +121,7 @@ final class RenewalBatch {
                         return;
                     }
                 } catch (TimeoutException e) {
-                    session.link().kick(asked);
+                    session.state().kick(asked);
                     return;
                 }
                 if (first.isFine() || first.is(Code.NONODE)) {
@@ -129,8 +129,8 @@ final class RenewalBatch {
                     claims.drop(states.remove(0));
                     ended.add(grants.remove(0));
                 } else if (first.isToBeSentAgain() && limit.left() > 0) {
-                    session.link().awaitConnected(Math.min(limit.left(), 100_000_000));
-                } else if (!first.is(Code.SESSIONEXPIRED) || !session.link().isExpired()) {
+                    session.state().awaitConnected(Math.min(limit.left(), 100_000_000));
+                } else if (!first.is(Code.SESSIONEXPIRED) || !session.state().isExpired()) {
                     return;
                 }
                 if (!grants.isEmpty()) {
@@ -172,7 +172,7 @@ final class RenewalBatch {
         }
 
         private boolean isOf(ClaimState state, @Nullable Stat stat) {
-            return stat != null && stat.getEphemeralOwner() == session.link().id() && stat.getCzxid() == state.token();
+            return stat != null && stat.getEphemeralOwner() == session.state().id() && stat.getCzxid() == state.token();
         }
     }
 }

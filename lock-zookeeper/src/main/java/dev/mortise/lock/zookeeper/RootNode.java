@@ -51,7 +51,7 @@ final class RootNode {
                 }
             }
             if (root.isToBeSentAgain()) {
-                session.link().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
+                session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
             } else if (!root.isFine() && !root.is(Code.NODEEXISTS)) {
                 throw Failures.answered(root.code(), paths.root());
             }

@@ -68,7 +68,7 @@ final class Session {
     private static final byte[] NOTHING = {};
 
     private final long lease;
-    private final Link link;
+    private final SessionState state;
     private final Rights rights;
     private final LongSupplier ticker;
     private final ZooKeeper handle;
@@ -87,26 +87,26 @@ final class Session {
      * Starts connecting.
      *
      * @param lease of its claims, in nanoseconds
-     * @param tau see {@link Proof}
+     * @param tau see {@link SessionProof}
      */
     Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context) throws IOException {
         this.lease = lease;
         ticker = context::nanoTime;
         rights = connector.rights();
-        link = new Link(connector, timeoutMillis, tau, context);
-        handle = link.handle();
+        state = new SessionState(connector, timeoutMillis, tau, context);
+        handle = state.handle();
         this.connector = connector;
         connector.addRotatedLogins(handle, rotatedLogins);
-        lastWrite = link.made();
-        lastBeat = link.made();
+        lastWrite = state.made();
+        lastBeat = state.made();
     }
 
-    Link link() {
-        return link;
+    SessionState state() {
+        return state;
     }
 
-    Proof proof() {
-        return link.proof();
+    SessionProof proof() {
+        return state.proof();
     }
 
     long lease() {
@@ -152,7 +152,7 @@ final class Session {
 
         Sent(boolean write) {
             this.write = write;
-            link.sending(at);
+            state.sending(at);
         }
 
         void answered(
@@ -174,7 +174,7 @@ final class Session {
             if (answer.is(Code.NOAUTH)) {
                 connector.addRotatedLogins(handle, rotatedLogins);
             }
-            link.completed(answer, write);
+            state.completed(answer, write);
             reply.complete(answer);
         }
     }

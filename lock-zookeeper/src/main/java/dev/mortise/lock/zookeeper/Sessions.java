@@ -90,8 +90,8 @@ final class Sessions {
                 lock.unlock();
             }
             try {
-                if (!limit.part(RECHECK).get(connecting.link().opened())
-                        && connecting.link().isRefused()) {
+                if (!limit.part(RECHECK).get(connecting.state().opened())
+                        && connecting.state().isRefused()) {
                     throw Failures.answered(Code.AUTHFAILED.intValue(), root);
                 }
             } catch (TimeoutException e) {
@@ -153,7 +153,7 @@ final class Sessions {
         if (!pending.isEmpty()) {
             Session last = pending.get(pending.size() - 1);
             if (pending.size() == MOST_CONNECTING
-                    || context.nanoTime() - last.link().made() < callTimeout / MOST_CONNECTING) {
+                    || context.nanoTime() - last.state().made() < callTimeout / MOST_CONNECTING) {
                 return last;
             }
         }
@@ -179,17 +179,17 @@ final class Sessions {
     }
 
     private static boolean isOpen(Session session) {
-        return session.link().opened().getNow(false);
+        return session.state().opened().getNow(false);
     }
 
     private boolean isStale(Session session) {
-        if (session.link().isDead()) {
+        if (session.state().isDead()) {
             return true;
         }
         long now = context.nanoTime();
         if (!session.proof().isOpened()) {
             // Give a connecting session time to open.
-            return now - session.link().made() > 2 * callTimeout;
+            return now - session.state().made() > 2 * callTimeout;
         }
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
     }
@@ -200,7 +200,7 @@ final class Sessions {
         try {
             return until.get(reply);
         } catch (TimeoutException e) {
-            session.link().kick(asked);
+            session.state().kick(asked);
             throw Failures.silence("no answer in time");
         }
     }
@@ -222,7 +222,7 @@ final class Sessions {
             throw Failures.silence("no connection in time");
         }
         requireOpen();
-        session.link().awaitConnected(Math.min(left, 100_000_000));
+        session.state().awaitConnected(Math.min(left, 100_000_000));
     }
 
     void requireOpen() throws StoreFailure {
@@ -257,19 +257,19 @@ final class Sessions {
             lock.unlock();
         }
         for (Session session : kept) {
-            session.link().leaveIfSilent(now);
-            session.link().askAgain(callTimeout);
+            session.state().leaveIfSilent(now);
+            session.state().askAgain(callTimeout);
         }
         done.forEach(session -> closeElsewhere(session, callTimeout));
     }
 
     private boolean isIdle(Session session, long now) {
-        return isOpen(session) && now - session.link().lastAnswer() > Math.max(session.grantedLease(), callTimeout);
+        return isOpen(session) && now - session.state().lastAnswer() > Math.max(session.grantedLease(), callTimeout);
     }
 
     /** Closes on a new thread, because closing waits for the server. */
     static Thread closeElsewhere(Session session, long nanos) {
-        return Threads.start("mortise-zookeeper-close", () -> session.link().close(nanos));
+        return Threads.start("mortise-zookeeper-close", () -> session.state().close(nanos));
     }
 
     void close() {

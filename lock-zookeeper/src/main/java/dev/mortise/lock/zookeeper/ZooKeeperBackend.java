@@ -31,7 +31,7 @@ import org.apache.zookeeper.data.Stat;
  * first node holds the lock, and its {@code czxid} is the claim's token.
  *
  * <p>This is the lock recipe from ZooKeeper's documentation, with four differences. The create and the listing are
- * pipelined. Only answered writes prove a session alive ({@link Proof}). Each claim expires independently of its
+ * pipelined. Only answered writes prove a session alive ({@link SessionProof}). Each claim expires independently of its
  * session. A node whose create got no response is found or deleted by its owner's name.
  */
 final class ZooKeeperBackend implements LockBackend, ServerVersions {
@@ -176,7 +176,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                         throw Failures.answered(node.code(), container);
                     }
                     if (!node.is(Code.NONODE)) {
-                        session.link().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
+                        session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
                     }
                 }
             } finally {

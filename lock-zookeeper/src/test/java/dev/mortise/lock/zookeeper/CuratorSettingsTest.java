@@ -55,8 +55,8 @@ class CuratorSettingsTest {
 
     private static CuratorFramework started(String chroot, CuratorFrameworkFactory.Builder builder) throws Exception {
         if (chroot.length() > 1) {
-            try (ZooKeeper eye = Eye.open(server.connectString())) {
-                ZKPaths.mkdirs(eye, chroot);
+            try (ZooKeeper inspector = Inspector.open(server.connectString())) {
+                ZKPaths.mkdirs(inspector, chroot);
             }
         }
         CuratorFramework curator = builder.connectString(server.connectString() + chroot)

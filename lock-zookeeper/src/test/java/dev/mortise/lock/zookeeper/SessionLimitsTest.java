@@ -119,12 +119,13 @@ class SessionLimitsTest {
     @Test
     void tokenOfAFirstTurnIsFourTimesTheCzxid() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer();
-                ZooKeeper eye = Eye.open(server.connectString());
+                ZooKeeper inspector = Inspector.open(server.connectString());
                 LockClient client = LockClient.connect("zookeeper://" + server.connectString());
                 Lease lease = client.lock("name").acquire()) {
-            String node =
-                    "/mortise/name/" + eye.getChildren("/mortise/name", false).get(0);
-            assertThat(lease.token()).isEqualTo(4 * eye.exists(node, false).getCzxid());
+            String node = "/mortise/name/"
+                    + inspector.getChildren("/mortise/name", false).get(0);
+            assertThat(lease.token())
+                    .isEqualTo(4 * inspector.exists(node, false).getCzxid());
         }
     }
 }

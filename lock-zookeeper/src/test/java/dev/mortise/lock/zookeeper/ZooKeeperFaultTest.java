@@ -117,8 +117,8 @@ class ZooKeeperFaultTest {
 
     /** Claims that were given up are gone, by the acknowledged release or with their own end. */
     private void nothingIsLeft() throws Exception {
-        try (ZooKeeper eye = Eye.open(three.connectString())) {
-            await().atMost(BACK).until(() -> Eye.ofAll(eye).isEmpty());
+        try (ZooKeeper inspector = Inspector.open(three.connectString())) {
+            await().atMost(BACK).until(() -> Inspector.ofAll(inspector).isEmpty());
         }
     }
 

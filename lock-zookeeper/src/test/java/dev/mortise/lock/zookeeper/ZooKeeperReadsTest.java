@@ -51,7 +51,7 @@ class ZooKeeperReadsTest {
     static void start() throws Exception {
         // Nothing writes but the test: containers stay.
         server = new ZooKeeperServer("-Dznode.container.checkIntervalMs=3600000");
-        stranger = Eye.open(server.connectString());
+        stranger = Inspector.open(server.connectString());
     }
 
     @AfterAll
@@ -323,7 +323,7 @@ class ZooKeeperReadsTest {
         Claim held = b.take();
         List<Claim> others = new ArrayList<>();
         List<FutureTask<Grant>> waits = new ArrayList<>();
-        for (int i = 0; i < Ahead.FEW; i++) {
+        for (int i = 0; i < Predecessors.FEW; i++) {
             others.add(claim());
             waits.add(b.waits(others.get(i)));
         }
@@ -331,7 +331,7 @@ class ZooKeeperReadsTest {
         FutureTask<Grant> wait = a.waits(last);
         await().atMost(LONGEST).until(() -> a.count() == 3);
         b.release(held);
-        for (int i = 0; i < Ahead.FEW; i++) {
+        for (int i = 0; i < Predecessors.FEW; i++) {
             b.release(waits.get(i).get().claim());
         }
         assertThat(wait.get().claim()).isEqualTo(last);
@@ -422,7 +422,7 @@ class ZooKeeperReadsTest {
 
     /** The waiter watches one node, several nodes, or only its predecessor. */
     @ParameterizedTest
-    @ValueSource(ints = {0, Ahead.FEW - 1, Ahead.FEW})
+    @ValueSource(ints = {0, Predecessors.FEW - 1, Predecessors.FEW})
     void aLostWatchEventDoesNotBlockTheQueue(int waitersAhead) throws Exception {
         Client b = new Client();
         Claim held = b.take();
@@ -432,7 +432,7 @@ class ZooKeeperReadsTest {
         }
         a.eventsToLose.set(1);
         FutureTask<Grant> wait = a.waits(claim());
-        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Ahead.FEW ? waitersAhead + 2 : 1));
+        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Predecessors.FEW ? waitersAhead + 2 : 1));
 
         b.release(held);
         for (FutureTask<Grant> each : ahead) {

@@ -60,21 +60,22 @@ class ZooKeeperRightsTest {
     private static ZooKeeperServer server;
 
     /** May do everything. */
-    private static ZooKeeper eye;
+    private static ZooKeeper inspector;
 
     @BeforeAll
     static void start() throws Exception {
         server = new ZooKeeperServer(
                 "-Dzookeeper.DigestAuthenticationProvider.superDigest=" + digest("super", "administrator"));
-        eye = Eye.open(server.connectString());
-        eye.addAuthInfo("digest", bytes("super:administrator"));
+        inspector = Inspector.open(server.connectString());
+        inspector.addAuthInfo("digest", bytes("super:administrator"));
         // Nobody else makes anything here.
-        Stat unused = eye.setACL("/", new ArrayList<>(List.of(new ACL(Perms.READ, new Id("world", "anyone")))), -1);
+        Stat unused =
+                inspector.setACL("/", new ArrayList<>(List.of(new ACL(Perms.READ, new Id("world", "anyone")))), -1);
     }
 
     @AfterAll
     static void stop() throws Exception {
-        eye.close();
+        inspector.close();
         server.close();
     }
 
@@ -85,7 +86,7 @@ class ZooKeeperRightsTest {
 
     @AfterEach
     void clean() throws Exception {
-        List<String> all = Eye.all(eye);
+        List<String> all = Inspector.all(inspector);
         all.removeIf(path -> path.startsWith("/zookeeper"));
         for (int i = all.size() - 1; i >= 0; i--) {
             delete(all.get(i));
@@ -97,7 +98,7 @@ class ZooKeeperRightsTest {
             delete(path + "/" + child);
         }
         try {
-            eye.delete(path, -1);
+            inspector.delete(path, -1);
         } catch (KeeperException.NoNodeException e) {
             // It has ended.
         }
@@ -105,7 +106,7 @@ class ZooKeeperRightsTest {
 
     private static List<String> children(String path) throws Exception {
         try {
-            return eye.getChildren(path, false);
+            return inspector.getChildren(path, false);
         } catch (KeeperException.NoNodeException e) {
             return List.of();
         }
@@ -121,10 +122,10 @@ class ZooKeeperRightsTest {
 
     private static void give(String path, int rights, String user, String password) throws Exception {
         List<ACL> acl = only(rights, user, password);
-        if (eye.exists(path, false) == null) {
-            String unused = eye.create(path, new byte[0], acl, CreateMode.PERSISTENT);
+        if (inspector.exists(path, false) == null) {
+            String unused = inspector.create(path, new byte[0], acl, CreateMode.PERSISTENT);
         } else {
-            Stat unused = eye.setACL(path, acl, -1);
+            Stat unused = inspector.setACL(path, acl, -1);
         }
     }
 
@@ -161,7 +162,8 @@ class ZooKeeperRightsTest {
         Thread waits = new Thread(wait, "waits");
         waits.setDaemon(true);
         waits.start();
-        org.awaitility.Awaitility.await().until(() -> !Eye.of(eye, waiting).isEmpty());
+        org.awaitility.Awaitility.await()
+                .until(() -> !Inspector.of(inspector, waiting).isEmpty());
         assertThat(backend.acquire(claim("a"), Duration.ZERO).grant()).isEmpty();
         assertThat(backend.renew(List.of(held)).live()).hasSize(1);
         assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(held.token());
@@ -205,7 +207,7 @@ class ZooKeeperRightsTest {
     @Test
     void aRootThatAnAdministratorMadeSuffices() throws Exception {
         give(PATH, Perms.ADMIN, "somebody", "else");
-        String unused = eye.create(
+        String unused = inspector.create(
                 PATH + "/mortise",
                 bytes("mortise 1"),
                 only(Perms.READ | Perms.CREATE, "least", "secret"),
@@ -220,17 +222,17 @@ class ZooKeeperRightsTest {
     void nodesAreTheirUsersOnly() throws Exception {
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
-            List<String> made = new ArrayList<>(Eye.all(eye));
+            List<String> made = new ArrayList<>(Inspector.all(inspector));
             made.removeIf(path -> path.startsWith("/zookeeper") || path.equals(PATH));
             assertThat(made).hasSizeGreaterThanOrEqualTo(2);
             for (String path : made) {
-                assertThat(eye.getACL(path, null))
+                assertThat(inspector.getACL(path, null))
                         .as(path)
                         .extracting(acl ->
                                 acl.getId().getScheme() + ":" + acl.getId().getId())
                         .containsOnly("digest:" + digest("least", "secret"));
             }
-            ZooKeeper stranger = Eye.open(server.connectString());
+            ZooKeeper stranger = Inspector.open(server.connectString());
             try {
                 stranger.addAuthInfo("digest", bytes("least:guessed"));
                 for (String path : made) {
@@ -273,7 +275,7 @@ class ZooKeeperRightsTest {
     void rightsThatAreTakenAwayAreMissedAtOnce() throws Exception {
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
-            Stat unused = eye.setACL(PATH + "/mortise", only(Perms.READ, "least", "secret"), -1);
+            Stat unused = inspector.setACL(PATH + "/mortise", only(Perms.READ, "least", "secret"), -1);
             refused(() -> acquire(backend, "new name"), "secret")
                     .contains("NOAUTH", PATH + "/mortise", "docs/stores/zookeeper.md");
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);

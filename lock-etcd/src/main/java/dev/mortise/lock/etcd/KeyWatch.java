@@ -7,7 +7,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 
 /** A watch for deleted keys. Thread-safe. */
-final class Watching implements AutoCloseable {
+final class KeyWatch implements AutoCloseable {
 
     /** Receives deletions in order, on the network thread. Must not block. */
     interface Departures {
@@ -23,9 +23,9 @@ final class Watching implements AutoCloseable {
     private final CompletableFuture<Boolean> begun = new CompletableFuture<>();
     private final CompletableFuture<Boolean> fired = new CompletableFuture<>();
     private volatile boolean broken;
-    private final Consumer<Watching> onClose;
+    private final Consumer<KeyWatch> onClose;
 
-    Watching(Consumer<Watching> onClose) {
+    KeyWatch(Consumer<KeyWatch> onClose) {
         this.onClose = onClose;
     }
 

@@ -17,7 +17,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
  * Borrows connections from Jedis within a deadline, and validates them. A lock request cannot be resent, so a dead
  * connection must be found before the request is written. Thread-safe.
  */
-final class Borrowing {
+final class Borrower {
     /** A connection that was idle for longer gets a {@code PING}: servers and firewalls drop idle connections. */
     private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
 
@@ -33,13 +33,13 @@ final class Borrowing {
 
     private final Servers servers;
     private final @Nullable ClientConfig config;
-    private final Background background;
+    private final BackgroundTasks background;
     private final Watchdog watchdog;
 
     /**
      * @param config null if the pools are the application's
      */
-    Borrowing(Servers servers, @Nullable ClientConfig config, Background background, Watchdog watchdog) {
+    Borrower(Servers servers, @Nullable ClientConfig config, BackgroundTasks background, Watchdog watchdog) {
         this.servers = servers;
         this.config = config;
         this.background = background;
@@ -47,7 +47,7 @@ final class Borrowing {
     }
 
     /** Returns a link that has responded recently, to be passed to {@link #giveBack}. */
-    Link borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
+    TimedConnection borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return validated(server, wait);
         } catch (JedisConnectionException e) {
@@ -55,33 +55,33 @@ final class Borrowing {
         }
     }
 
-    private Link validated(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
+    private TimedConnection validated(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
         boolean lastTry = false;
         while (true) {
             Connection idle = config == null || toClear.contains(server)
                     ? null
                     : ClientConfig.borrowIdle(() -> servers.borrow(server));
-            Connection connection =
+            Connection jedis =
                     idle != null ? idle : background.call(wait, () -> clearAndBorrow(server), Connection::close);
-            Link link = new Link(server, connection, watchdog);
-            Usage known = usage.get(connection);
+            TimedConnection connection = new TimedConnection(server, jedis, watchdog);
+            Usage known = usage.get(jedis);
             long now = System.nanoTime();
             Long failure = failed.get(server);
             if (known != null && failure != null && known.first() - failure < 0) {
-                discard(link);
+                discard(connection);
                 continue;
             }
             if (known != null && now - known.last() < FRESH) {
-                return link;
+                return connection;
             }
             lastTry |= known == null && idle == null && config != null;
             boolean valid = false;
             try {
                 // Half of the time is left for a new connection.
-                link.ping(lastTry ? wait : wait.part(wait.left() / 2));
-                usage.putIfAbsent(connection, new Usage(now, now));
+                connection.ping(lastTry ? wait : wait.part(wait.left() / 2));
+                usage.putIfAbsent(jedis, new Usage(now, now));
                 valid = true;
-                return link;
+                return connection;
             } catch (JedisConnectionException e) {
                 if (lastTry || background.isClosed()) {
                     throw e;
@@ -90,7 +90,7 @@ final class Borrowing {
                 lastTry = true;
             } finally {
                 if (!valid) {
-                    discard(link);
+                    discard(connection);
                 }
             }
         }
@@ -109,13 +109,13 @@ final class Borrowing {
         toClear.add(server);
     }
 
-    void giveBack(Link link) {
-        usage.computeIfPresent(link.connection(), (connection, known) -> new Usage(known.first(), System.nanoTime()));
-        link.giveBack();
+    void giveBack(TimedConnection connection) {
+        usage.computeIfPresent(connection.jedis(), (jedis, known) -> new Usage(known.first(), System.nanoTime()));
+        connection.giveBack();
     }
 
-    private static void discard(Link link) {
-        link.kill();
-        link.giveBack();
+    private static void discard(TimedConnection connection) {
+        connection.kill();
+        connection.giveBack();
     }
 }

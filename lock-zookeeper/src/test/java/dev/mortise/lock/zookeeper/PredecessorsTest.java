@@ -9,10 +9,10 @@ import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.junit.jupiter.api.Test;
 
 /** When it is a claim's turn for certain, by what it was told. */
-class AheadTest {
-    private final Ahead two = new Ahead("/own", List.of("/a", "/b"), true);
+class PredecessorsTest {
+    private final Predecessors two = new Predecessors("/own", List.of("/a", "/b"), true);
 
-    private static void removed(Ahead ahead, String path) {
+    private static void removed(Predecessors ahead, String path) {
         ahead.process(new WatchedEvent(EventType.NodeDeleted, KeeperState.SyncConnected, path));
     }
 
@@ -49,7 +49,7 @@ class AheadTest {
 
     @Test
     void notWhereMoreAreBefore() {
-        Ahead last = new Ahead("/own", List.of("/b"), false);
+        Predecessors last = new Predecessors("/own", List.of("/b"), false);
         assertThat(last.watched()).containsExactly("/b");
         removed(last, "/b");
         assertThat(last.come).isDone();

@@ -42,7 +42,7 @@ import org.junit.jupiter.api.Test;
 
 /** One server, and what becomes of sessions, connections and nodes under a lock: lost replies, ends, meddling, interrupts. */
 @RealTime
-class ZooKeeperCarrierTest {
+class ZooKeeperSessionTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 
     private static final Duration LEASE = Duration.ofSeconds(10);
@@ -50,7 +50,7 @@ class ZooKeeperCarrierTest {
     private static final Duration LONGEST = Duration.ofSeconds(30);
 
     private static ZooKeeperServer server;
-    private static ZooKeeper eye;
+    private static ZooKeeper inspector;
 
     private final Holds holds = new Holds();
     private Taker a;
@@ -59,12 +59,12 @@ class ZooKeeperCarrierTest {
     @BeforeAll
     static void open() throws Exception {
         server = new ZooKeeperServer("tickTime=100", "minSessionTimeout=200", "maxSessionTimeout=60000");
-        eye = Eye.open("127.0.0.1:" + server.port());
+        inspector = Inspector.open("127.0.0.1:" + server.port());
     }
 
     @AfterAll
     static void close() throws Exception {
-        eye.close();
+        inspector.close();
         server.close();
     }
 
@@ -105,7 +105,7 @@ class ZooKeeperCarrierTest {
     }
 
     private static List<String> nodes(Claim claim) throws KeeperException, InterruptedException {
-        return Eye.of(eye, claim);
+        return Inspector.of(inspector, claim);
     }
 
     private static void nothingIsLeftOf(Claim claim) {
@@ -340,7 +340,7 @@ class ZooKeeperCarrierTest {
         await().atMost(LONGEST).until(() -> a.grantedSince(healed) && b.grantedSince(healed));
         a.rest();
         b.rest();
-        await().atMost(LONGEST).until(() -> Eye.ofAll(eye).isEmpty());
+        await().atMost(LONGEST).until(() -> Inspector.ofAll(inspector).isEmpty());
     }
 
     /** Each of four is told of those before it, whatever becomes of connections: nobody is forgotten, or passes another. */
@@ -397,8 +397,8 @@ class ZooKeeperCarrierTest {
         Hold others = b.sure("d", LEASE);
         for (Hold hold : all) {
             for (String path : nodes(hold.claim)) {
-                if (eye.exists(path, false) != null) {
-                    Eye.expire("127.0.0.1:" + server.port(), Eye.session(eye, path));
+                if (inspector.exists(path, false) != null) {
+                    Inspector.expire("127.0.0.1:" + server.port(), Inspector.session(inspector, path));
                 }
             }
         }
@@ -437,7 +437,7 @@ class ZooKeeperCarrierTest {
                 lease.onLoss(losses::add);
                 leases.add(lease);
             }
-            Eye.expire("127.0.0.1:" + server.port(), session("l1"));
+            Inspector.expire("127.0.0.1:" + server.port(), session("l1"));
             await().atMost(LONGEST).until(() -> losses.size() == 3);
             assertThat(losses.stream().map(Loss::name)).containsExactlyInAnyOrder("l1", "l2", "l3");
             assertThat(losses.stream().map(Loss::reason)).containsOnly(Loss.Reason.REVOKED);
@@ -448,9 +448,9 @@ class ZooKeeperCarrierTest {
 
     /** The session under the only claim of this name. */
     private static long session(String name) throws Exception {
-        for (String path : Eye.all(eye)) {
-            if (path.contains(name) && Eye.session(eye, path) != 0) {
-                return Eye.session(eye, path);
+        for (String path : Inspector.all(inspector)) {
+            if (path.contains(name) && Inspector.session(inspector, path) != 0) {
+                return Inspector.session(inspector, path);
             }
         }
         throw new AssertionError("no claim of " + name);
@@ -462,7 +462,9 @@ class ZooKeeperCarrierTest {
         Hold held = b.sure("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
-        Eye.expire("127.0.0.1:" + server.port(), Eye.session(eye, nodes(claim).get(0)));
+        Inspector.expire(
+                "127.0.0.1:" + server.port(),
+                Inspector.session(inspector, nodes(claim).get(0)));
         // In any case not granted, as long as the other has it.
         assertThat(b.renew(held)).isEqualTo(Answer.LIVE);
         try {
@@ -498,8 +500,8 @@ class ZooKeeperCarrierTest {
     @Test
     void aSessionThatIsTakenOverIsNotCountedOn() throws Exception {
         Hold hold = a.sure("a", SHORT.multipliedBy(3));
-        long session = Eye.session(eye, nodes(hold.claim).get(0));
-        ZooKeeper thief = Eye.take("127.0.0.1:" + server.port(), session);
+        long session = Inspector.session(inspector, nodes(hold.claim).get(0));
+        ZooKeeper thief = Inspector.take("127.0.0.1:" + server.port(), session);
         try {
             // Both fight for it; whatever is answered must be true.
             for (int i = 0; i < 5; i++) {
@@ -519,7 +521,7 @@ class ZooKeeperCarrierTest {
     // ------------------------------------------------------------------------------------------------------- meddling
 
     private static void delete(String path) throws InterruptedException, KeeperException {
-        eye.delete(path, -1);
+        inspector.delete(path, -1);
     }
 
     @Test
@@ -601,7 +603,7 @@ class ZooKeeperCarrierTest {
             int reaped = 0;
             while (!Thread.currentThread().isInterrupted()) {
                 try {
-                    eye.delete(parent, -1);
+                    inspector.delete(parent, -1);
                     reaped++;
                 } catch (KeeperException.NoNodeException | KeeperException.NotEmptyException e) {
                     // Until it can.
@@ -636,7 +638,7 @@ class ZooKeeperCarrierTest {
             // Not all the time: numbers are to grow.
             if (random.nextInt(20) == 0) {
                 try {
-                    eye.delete(node.substring(0, node.lastIndexOf('/')), -1);
+                    inspector.delete(node.substring(0, node.lastIndexOf('/')), -1);
                 } catch (KeeperException.NoNodeException | KeeperException.NotEmptyException e) {
                     // Another time.
                 }
@@ -739,12 +741,12 @@ class ZooKeeperCarrierTest {
             assertThat(b.take(name, LEASE, Duration.ZERO)).isEmpty();
         }
         // All of it is below one node.
-        assertThat(eye.getChildren("/", false)).containsExactlyInAnyOrder("zookeeper", "mortise");
-        assertThat(eye.getChildren("/zookeeper", false)).containsOnly("config", "quota");
+        assertThat(inspector.getChildren("/", false)).containsExactlyInAnyOrder("zookeeper", "mortise");
+        assertThat(inspector.getChildren("/zookeeper", false)).containsOnly("config", "quota");
         assertThat(a.renew(all)).containsOnly(Answer.LIVE);
         for (Hold hold : all) {
             assertThat(a.release(hold)).isTrue();
         }
-        await().atMost(LONGEST).until(() -> Eye.ofAll(eye).isEmpty());
+        await().atMost(LONGEST).until(() -> Inspector.ofAll(inspector).isEmpty());
     }
 }

@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** The way to one server: sends scripts, and brings back what they return. For any thread; never blocks. */
-interface Wire {
+interface Transport {
     /** Host and port. */
     String name();
 

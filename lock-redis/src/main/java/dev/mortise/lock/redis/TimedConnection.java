@@ -23,8 +23,8 @@ import redis.clients.jedis.exceptions.JedisNoScriptException;
  * One loan of a Jedis connection, with a deadline for each exchange that the {@link Watchdog} enforces. For one thread at
  * a time, except that any thread may kill it.
  */
-final class Link {
-    private static final Logger LOG = System.getLogger(Link.class.getName());
+final class TimedConnection {
+    private static final Logger LOG = System.getLogger(TimedConnection.class.getName());
     private static final long NONE = 0;
     private static final long KILLED = 2;
     private static final long RETURNED = 4;
@@ -34,7 +34,7 @@ final class Link {
     /** Whether the requests follow an {@code ASK}. ASKING is valid for one request, so it precedes each. */
     boolean asking;
 
-    private final Connection connection;
+    private final Connection jedis;
     private final Watchdog watchdog;
     private final int ownTimeout;
 
@@ -50,16 +50,16 @@ final class Link {
     private volatile boolean late;
     private boolean sent;
 
-    Link(HostAndPort server, Connection connection, Watchdog watchdog) {
+    TimedConnection(HostAndPort server, Connection jedis, Watchdog watchdog) {
         this.server = server;
-        this.connection = connection;
+        this.jedis = jedis;
         this.watchdog = watchdog;
-        ownTimeout = connection.getSoTimeout();
+        ownTimeout = jedis.getSoTimeout();
         watchdog.add(this);
     }
 
-    Connection connection() {
-        return connection;
+    Connection jedis() {
+        return jedis;
     }
 
     /** The link is killed if it is still armed at {@code end}. Does nothing to a link that is already dead. */
@@ -115,20 +115,18 @@ final class Link {
         arm(wait.end());
         try {
             write(() -> {
-                connection.setSoTimeout((int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMillis(left) + 1));
+                jedis.setSoTimeout((int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMillis(left) + 1));
                 sent = true;
                 for (CommandArguments request : requests) {
                     if (asking) {
-                        connection.sendCommand(Protocol.Command.ASKING);
+                        jedis.sendCommand(Protocol.Command.ASKING);
                     }
-                    connection.sendCommand(request);
+                    jedis.sendCommand(request);
                 }
                 // Flushes, and reads nothing.
-                List<Object> unused = connection.getMany(0);
+                List<Object> unused = jedis.getMany(0);
             });
-            return asking
-                    ? withoutAsking(connection.getMany(2 * requests.size()))
-                    : connection.getMany(requests.size());
+            return asking ? withoutAsking(jedis.getMany(2 * requests.size())) : jedis.getMany(requests.size());
         } catch (JedisConnectionException e) {
             throw late ? new JedisConnectionException(new SocketTimeoutException("no answer in time")) : e;
         } finally {
@@ -193,7 +191,7 @@ final class Link {
     /** Returns the connection to its pool, as broken if it was killed. Does not block. */
     void giveBack() {
         watchdog.remove(this);
-        if (!connection.isBroken() && deadline.compareAndSet(NONE, RETURNED)) {
+        if (!jedis.isBroken() && deadline.compareAndSet(NONE, RETURNED)) {
             returnToPool();
             return;
         }
@@ -208,8 +206,8 @@ final class Link {
     private void disconnect() {
         writing.lock();
         try {
-            connection.setBroken();
-            connection.disconnect();
+            jedis.setBroken();
+            jedis.disconnect();
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "closing a connection", e);
         } finally {
@@ -218,7 +216,7 @@ final class Link {
     }
 
     private void returnToPool() {
-        try (Connection borrowed = connection) {
+        try (Connection borrowed = jedis) {
             if (!borrowed.isBroken()) {
                 borrowed.setSoTimeout(ownTimeout);
             }

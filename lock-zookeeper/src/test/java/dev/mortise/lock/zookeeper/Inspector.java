@@ -16,35 +16,35 @@ import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.data.Stat;
 
 /** How a test looks at a server, and meddles with what is in it: with nothing of the library under test. */
-final class Eye {
+final class Inspector {
     private static final int SESSION_MILLIS = 30_000;
 
-    private Eye() {}
+    private Inspector() {}
 
     /** A client that is connected. */
     static ZooKeeper open(String hosts) throws IOException, InterruptedException {
         CountDownLatch connected = new CountDownLatch(1);
-        ZooKeeper eye = new ZooKeeper(hosts, SESSION_MILLIS, event -> {
+        ZooKeeper inspector = new ZooKeeper(hosts, SESSION_MILLIS, event -> {
             if (event.getState() == KeeperState.SyncConnected) {
                 connected.countDown();
             }
         });
         if (!connected.await(60, TimeUnit.SECONDS)) {
-            eye.close();
+            inspector.close();
             throw new AssertionError("no connection to " + hosts);
         }
-        return eye;
+        return inspector;
     }
 
     /** Every node but ZooKeeper's own. */
-    static List<String> all(ZooKeeper eye) throws KeeperException, InterruptedException {
+    static List<String> all(ZooKeeper inspector) throws KeeperException, InterruptedException {
         List<String> found = new ArrayList<>();
         Deque<String> todo = new ArrayDeque<>(List.of("/"));
         while (!todo.isEmpty()) {
             String path = todo.pop();
             List<String> children;
             try {
-                children = eye.getChildren(path, false);
+                children = inspector.getChildren(path, false);
             } catch (KeeperException.NoNodeException e) {
                 continue; // It has ended meanwhile.
             }
@@ -60,26 +60,26 @@ final class Eye {
     }
 
     /** The nodes of this owner. */
-    static List<String> of(ZooKeeper eye, Claim claim) throws KeeperException, InterruptedException {
-        return find(eye, Pattern.quote(claim.owner()) + "(?!\\d)");
+    static List<String> of(ZooKeeper inspector, Claim claim) throws KeeperException, InterruptedException {
+        return find(inspector, Pattern.quote(claim.owner()) + "(?!\\d)");
     }
 
     /** The nodes of all owners that the tests make. */
-    static List<String> ofAll(ZooKeeper eye) throws KeeperException, InterruptedException {
-        return find(eye, "test~");
+    static List<String> ofAll(ZooKeeper inspector) throws KeeperException, InterruptedException {
+        return find(inspector, "test~");
     }
 
-    private static List<String> find(ZooKeeper eye, String pattern) throws KeeperException, InterruptedException {
+    private static List<String> find(ZooKeeper inspector, String pattern) throws KeeperException, InterruptedException {
         Pattern own = Pattern.compile(pattern);
-        return all(eye).stream()
+        return all(inspector).stream()
                 .filter(path ->
                         own.matcher(path.substring(path.lastIndexOf('/'))).find())
                 .toList();
     }
 
     /** The session that made that node; 0 if it is none of a session. */
-    static long session(ZooKeeper eye, String path) throws KeeperException, InterruptedException {
-        Stat stat = eye.exists(path, false);
+    static long session(ZooKeeper inspector, String path) throws KeeperException, InterruptedException {
+        Stat stat = inspector.exists(path, false);
         if (stat == null) {
             throw new AssertionError("there is no " + path);
         }

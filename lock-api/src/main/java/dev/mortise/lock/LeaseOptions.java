@@ -8,7 +8,7 @@ import java.time.Duration;
  *
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
  */
-record Terms(Duration lease, long holdAtMost) {
+record LeaseOptions(Duration lease, long holdAtMost) {
     /** Checks a user's patience, and converts it to nanoseconds. */
     static long patience(Duration patience) {
         if (patience.isNegative()) {

@@ -15,9 +15,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class LinkTest {
-    private static CompletableFuture<List<Object>> call(Link link) {
-        return link.run(Script.RELEASE, true, List.of("meta", "lock"), List.of("call", "owner"));
+class ServerConnectionTest {
+    private static CompletableFuture<List<Object>> call(ServerConnection connection) {
+        return connection.run(Script.RELEASE, true, List.of("meta", "lock"), List.of("call", "owner"));
     }
 
     /** The connection breaks after its handshake, while the calls that waited for it are being sent. */
@@ -26,10 +26,10 @@ class LinkTest {
         try (ServerSocket server = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
                 Connections connector = new Connections()) {
             server.setSoTimeout(60_000);
-            Link link = connector.link(
+            ServerConnection connection = connector.connection(
                     "127.0.0.1", server.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(1));
             List<CompletableFuture<List<Object>>> queued =
-                    Stream.generate(() -> call(link)).limit(2_000).toList();
+                    Stream.generate(() -> call(connection)).limit(2_000).toList();
             try (Socket first = server.accept()) {
                 String ping = "*1\r\n$4\r\nPING\r\n";
                 assertThat(first.getInputStream().readNBytes(ping.length()))
@@ -44,12 +44,12 @@ class LinkTest {
                     .atMost(Duration.ofSeconds(20))
                     .ignoreException(SocketTimeoutException.class)
                     .until(() -> {
-                        CompletableFuture<?> unused = call(link);
+                        CompletableFuture<?> unused = call(connection);
                         try (Socket second = server.accept()) {
                             return second.isConnected();
                         }
                     });
-            link.close();
+            connection.close();
         }
     }
 }

@@ -2,7 +2,7 @@ package dev.mortise.lock.etcd;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.etcd.LineWatches.Place;
+import dev.mortise.lock.etcd.QueueWatches.Place;
 import dev.mortise.lock.internal.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -13,12 +13,12 @@ import org.junit.jupiter.api.Timeout;
 
 /** Whose turn it is, by what a watch tells, in every order in which that and the answer to the entering can come. */
 @Timeout(60)
-class LineWatchesTest {
+class QueueWatchesTest {
     private static final StoredLayout KEYS = StoredLayout.of("mortise", "name");
     private static final String OWN = KEYS.of("own");
 
     private final List<Watch> watches = new ArrayList<>();
-    private final LineWatches lines = new LineWatches((keys, to) -> {
+    private final QueueWatches lines = new QueueWatches((keys, to) -> {
         Watch watch = new Watch(to);
         watches.add(watch);
         watch.watching.begin();
@@ -27,11 +27,11 @@ class LineWatchesTest {
 
     /** One that the test tells what to tell. */
     private static final class Watch {
-        final Watching.Departures to;
+        final KeyWatch.Departures to;
         boolean closed;
-        final Watching watching = new Watching(any -> closed = true);
+        final KeyWatch watching = new KeyWatch(any -> closed = true);
 
-        Watch(Watching.Departures to) {
+        Watch(KeyWatch.Departures to) {
             this.to = to;
         }
 

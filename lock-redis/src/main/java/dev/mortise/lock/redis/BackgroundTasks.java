@@ -14,7 +14,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisException;
 
 /** Runs work that has no time limit, such as a host lookup or a wait for a pool, away from the caller's thread. */
-final class Background implements AutoCloseable {
+final class BackgroundTasks implements AutoCloseable {
     private final ExecutorService threads = Threads.cachedPool("mortise-redis-connect");
 
     <T> CompletableFuture<T> start(Supplier<T> work) throws StoreFailure {

@@ -15,7 +15,7 @@ import org.redisson.config.SingleServerConfig;
  * The way to one server through the application's own Redisson client. Its pool uses any connection for any call, so that
  * the release of an acquire without an answer can pass it, which then stays for a lease.
  */
-final class ClientWire implements Wire {
+final class ClientTransport implements Transport {
     /** Redisson 3 calls it MULTI. */
     private static final RScript.ReturnType LIST = Stream.of(RScript.ReturnType.values())
             .filter(type -> type.name().equals("LIST") || type.name().equals("MULTI"))
@@ -31,7 +31,7 @@ final class ClientWire implements Wire {
      *
      * @throws IllegalArgumentException if it is not one of a single server, or repeats commands by itself
      */
-    ClientWire(int number, RedissonClient client) {
+    ClientTransport(int number, RedissonClient client) {
         Config config = client.getConfig();
         if (!config.isSingleConfig()) {
             throw new IllegalArgumentException("client " + number
@@ -77,12 +77,12 @@ final class ClientWire implements Wire {
                         } else if (failure != null && Failures.cause(failure) instanceof RedisNoScriptException) {
                             result.completeExceptionally(new NoScript());
                         } else {
-                            result.completeExceptionally(
-                                    new Silence(failure == null ? "empty response" : Link.reason(failure), true, null));
+                            result.completeExceptionally(new Silence(
+                                    failure == null ? "empty response" : ServerConnection.reason(failure), true, null));
                         }
                     });
         } catch (RuntimeException e) {
-            result.completeExceptionally(new Silence(Link.reason(e), true, null));
+            result.completeExceptionally(new Silence(ServerConnection.reason(e), true, null));
         }
         return result;
     }

@@ -11,11 +11,11 @@ import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 
 /**
- * {@link Proof} against a model of what the servers do, in virtual time: a leader that pings each half tick and is paused now
+ * {@link SessionProof} against a model of what the servers do, in virtual time: a leader that pings each half tick and is paused now
  * and then, a follower that is paused now and then, ways between them that deliver in order and whenever they like, and a client
  * that asks whenever it likes. The session must never end before the proof says.
  */
-class ProofTest extends VirtualTimeProperty {
+class SessionProofTest extends VirtualTimeProperty {
     private static final long HALF_TICK = 100;
     private static final long TIMEOUT = 1200;
     private static final int SEEDS = 3_000;
@@ -151,7 +151,7 @@ class ProofTest extends VirtualTimeProperty {
     }
 
     private static Judge proof() {
-        Proof proof = new Proof(HALF_TICK + 5, 1);
+        SessionProof proof = new SessionProof(HALF_TICK + 5, 1);
         proof.opened(0, TIMEOUT);
         return new Judge() {
             @Override
@@ -230,7 +230,7 @@ class ProofTest extends VirtualTimeProperty {
 
     @Test
     void aNewSessionLivesFromItsConnectionOn() {
-        Proof proof = new Proof(100, 1);
+        SessionProof proof = new SessionProof(100, 1);
         assertThat(proof.isOpened()).isFalse();
         proof.opened(-50, 1000);
         assertThat(proof.isOpened()).isTrue();
@@ -250,7 +250,7 @@ class ProofTest extends VirtualTimeProperty {
     @Test
     void theTickerMayRunOver() {
         long start = Long.MAX_VALUE - 100;
-        Proof proof = new Proof(100, 1);
+        SessionProof proof = new SessionProof(100, 1);
         proof.opened(start - 50, 1000);
         proof.answered(start, start + 10, true);
         proof.answered(start + 110, start + 120, true);
@@ -260,7 +260,7 @@ class ProofTest extends VirtualTimeProperty {
 
     @Test
     void shorterTimeoutWaitsForTheHoldersDeadline() {
-        Proof proof = new Proof(100, 1);
+        SessionProof proof = new SessionProof(100, 1);
         proof.opened(0, 40_000);
         assertThat(proof.promise(0, 20_000)).isZero();
         assertThat(proof.mayResume(19_999)).isFalse();
@@ -274,7 +274,7 @@ class ProofTest extends VirtualTimeProperty {
 
     @Test
     void secondHandleLowersTheTimeoutButDoesNotStopRenewals() {
-        Proof proof = new Proof(100, 1);
+        SessionProof proof = new SessionProof(100, 1);
         proof.opened(0, 40_000);
         proof.promise(0, 20_000);
         assertThat(proof.mayShorten(13_999, 6_000)).isFalse();

@@ -37,7 +37,7 @@ import org.redisson.client.protocol.decoder.ObjectListReplayDecoder;
  * it later is not looked at. A new one is opened at once, and then when it is needed, in growing intervals. A call waits
  * for the connection that is being opened; if that fails, it certainly had no effect.
  */
-final class Link implements Wire {
+final class ServerConnection implements Transport {
     private static final RedisCommand<List<Object>> EVALSHA =
             new RedisCommand<>("EVALSHA", new ObjectListReplayDecoder<>());
     private static final RedisCommand<List<Object>> EVAL = new RedisCommand<>("EVAL", new ObjectListReplayDecoder<>());
@@ -78,7 +78,7 @@ final class Link implements Wire {
      * @param password read for each new connection
      * @param timeout how long to wait for an answer, in nanoseconds
      */
-    Link(
+    ServerConnection(
             String name,
             RedisClientConfig config,
             @Nullable Supplier<String> password,

@@ -11,14 +11,14 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Adopts a ticket as a new lease. */
-final class Handover {
+final class Adoption {
     private final Map<String, Heir> heirs = new HashMap<>();
     private final Map<String, CompletableFuture<Optional<Lease>>> running = new HashMap<>();
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
 
-    Handover(EngineContext context, Undos undos, HoldTable holds) {
+    Adoption(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
@@ -27,7 +27,7 @@ final class Handover {
     /** The owner that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
     private record Heir(String owner, Alarms.Alarm forget) {}
 
-    Optional<Lease> adopt(Ticket ticket, String ticketText, Terms terms) {
+    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions terms) {
         context.requireHandover();
         Workers.Here here = context.workers().here();
         CompletableFuture<Optional<Lease>> done;
@@ -46,7 +46,8 @@ final class Handover {
         return EngineContext.resultUninterruptibly(here, done);
     }
 
-    private CompletableFuture<Optional<Lease>> start(Ticket ticket, String ticketText, Terms terms, Workers.Here here) {
+    private CompletableFuture<Optional<Lease>> start(
+            Ticket ticket, String ticketText, LeaseOptions terms, Workers.Here here) {
         long now = context.now();
         long rest = ticket.untilDeadline(context.time());
         if (rest == 0) {
@@ -79,7 +80,7 @@ final class Handover {
     }
 
     /** A hold with a deadline keeps the length of its lease, so that its next ticket is valid for as long. */
-    private Duration heirLease(Ticket ticket, Terms terms, long rest) {
+    private Duration heirLease(Ticket ticket, LeaseOptions terms, long rest) {
         if (rest == Nanos.FOREVER) {
             return terms.lease();
         }

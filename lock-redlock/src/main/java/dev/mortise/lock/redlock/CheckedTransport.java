@@ -11,13 +11,13 @@ import org.jspecify.annotations.Nullable;
  * Passes on a server's responses only if that server process has safe settings. A server that was unreachable at
  * connect, or has restarted, is checked before its first response counts. Thread-safe.
  */
-final class CheckedWire implements Wire {
+final class CheckedTransport implements Transport {
     /** How long a check's result is reused, so that an unsuitable server is not checked on every request. */
     private static final long RECHECK = TimeUnit.SECONDS.toNanos(1);
 
     private static final String CALL = "check";
 
-    private final Wire wire;
+    private final Transport transport;
     private final Requirements requirements;
 
     /** The run id that last passed. */
@@ -28,8 +28,8 @@ final class CheckedWire implements Wire {
     private String checkedRun = "";
     private long checkedAt;
 
-    CheckedWire(Wire wire, Requirements requirements) {
-        this.wire = wire;
+    CheckedTransport(Transport transport, Requirements requirements) {
+        this.transport = transport;
         this.requirements = requirements;
     }
 
@@ -39,7 +39,7 @@ final class CheckedWire implements Wire {
         if (script == Script.PROBE) {
             return probe(arguments.get(0));
         }
-        return wire.run(script, whole, keys, arguments).thenCompose(response -> {
+        return transport.run(script, whole, keys, arguments).thenCompose(response -> {
             String run = response.size() > 1 ? String.valueOf(response.get(1)) : "";
             if (run.isEmpty() || run.equals(approved)) {
                 return CompletableFuture.completedFuture(response);
@@ -70,7 +70,7 @@ final class CheckedWire implements Wire {
     }
 
     private CompletableFuture<List<Object>> probe(String call) {
-        return wire.run(Script.PROBE, true, List.of(), List.of(call)).thenApply(response -> {
+        return transport.run(Script.PROBE, true, List.of(), List.of(call)).thenApply(response -> {
             if (response.size() == 3 && call.equals(response.get(0))) {
                 String problem = requirements.problem(name(), String.valueOf(response.get(2)));
                 if (problem != null) {
@@ -84,16 +84,16 @@ final class CheckedWire implements Wire {
 
     @Override
     public String name() {
-        return wire.name();
+        return transport.name();
     }
 
     @Override
     public void distrust(String why) {
-        wire.distrust(why);
+        transport.distrust(why);
     }
 
     @Override
     public void close() {
-        wire.close();
+        transport.close();
     }
 }

@@ -22,7 +22,7 @@ import org.apache.zookeeper.ZooKeeper;
  * The ZooKeeper handle of one {@link Session} and the state of its connection: opening, resuming, leaving a silent
  * server, and the end. Thread-safe.
  */
-final class Link implements Watcher, Hosts.Listener {
+final class SessionState implements Watcher, Hosts.Listener {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     private static final AtomicLong CONNECTIONS = new AtomicLong();
@@ -34,7 +34,7 @@ final class Link implements Watcher, Hosts.Listener {
     private final LongSupplier ticker;
     private final long callTimeout;
     private final int askedMillis;
-    private final Proof proof;
+    private final SessionProof proof;
     private final ZooKeeper handle;
     private final long made;
 
@@ -65,9 +65,9 @@ final class Link implements Watcher, Hosts.Listener {
     /**
      * Starts connecting; see {@link #opened}.
      *
-     * @param tau see {@link Proof}
+     * @param tau see {@link SessionProof}
      */
-    Link(Connector connector, int askedMillis, long tau, BackendContext context) throws IOException {
+    SessionState(Connector connector, int askedMillis, long tau, BackendContext context) throws IOException {
         this.connector = connector;
         this.askedMillis = askedMillis;
         ticker = context::nanoTime;
@@ -77,7 +77,7 @@ final class Link implements Watcher, Hosts.Listener {
         lastKick = made;
         lostAt = made;
         disconnectedAt = made;
-        proof = new Proof(tau, Math.max(1, tau / 16));
+        proof = new SessionProof(tau, Math.max(1, tau / 16));
         handle = connector.connect(askedMillis, this, connector.provider(this));
         built.complete(handle);
     }
@@ -282,7 +282,7 @@ final class Link implements Watcher, Hosts.Listener {
         return handle.getSessionId();
     }
 
-    Proof proof() {
+    SessionProof proof() {
         return proof;
     }
 

@@ -35,7 +35,7 @@ import java.util.OptionalLong;
  * <p>Source: ZooKeeper 3.9.5, {@code Leader.lead}, {@code LearnerHandler.run}, {@code Learner.ping}, {@code
  * SessionTrackerImpl.touchSession}. For any thread.
  */
-final class Proof {
+final class SessionProof {
     private final long tau;
     private final long grain;
     private long timeout;
@@ -62,7 +62,7 @@ final class Proof {
      * @param tau the longest time between two pings of the leader, in nanoseconds
      * @param grain requests that follow each other within less need not be told apart
      */
-    Proof(long tau, long grain) {
+    SessionProof(long tau, long grain) {
         this.tau = tau;
         this.grain = grain;
     }

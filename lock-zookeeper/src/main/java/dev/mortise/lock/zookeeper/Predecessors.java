@@ -16,7 +16,7 @@ import org.apache.zookeeper.Watcher;
  * anything that it answers later: so when the last of them is told of, and the own node's is not, the own node was the first at that
  * moment, and need not be looked for. Where a connection broke in between, the order is lost, and the queue is read. For any thread.
  */
-final class Ahead implements Watcher {
+final class Predecessors implements Watcher {
     /** So many are watched, each by itself. Of more the last one is, so that a release does not wake them all. */
     static final int FEW = 3;
 
@@ -35,7 +35,7 @@ final class Ahead implements Watcher {
      * @param paths of those before it that are watched
      * @param all whether nobody else is before it
      */
-    Ahead(String own, List<String> paths, boolean all) {
+    Predecessors(String own, List<String> paths, boolean all) {
         this.own = own;
         this.paths = List.copyOf(paths);
         left = new HashSet<>(paths);

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>One is kept after its last waiter, because the next one needs it before he enters. For any thread.
  */
-final class LineWatches {
+final class QueueWatches {
     /** How many stay when nobody here waits by them. */
     private static final int KEPT = 16;
 
@@ -35,23 +35,23 @@ final class LineWatches {
     /** Begins one; null where what a watch missed would not be known. */
     interface Opener {
         @Nullable
-        Watching watch(StoredLayout keys, Watching.Departures to);
+        KeyWatch watch(StoredLayout keys, KeyWatch.Departures to);
     }
 
     private final Opener opener;
 
     /** By the first key; the longest unused first. Guarded by this, as are all lines and places. */
-    private final Map<String, Line> lines = new LinkedHashMap<>();
+    private final Map<String, WatchedQueue> lines = new LinkedHashMap<>();
 
-    LineWatches(Opener opener) {
+    QueueWatches(Opener opener) {
         this.opener = opener;
     }
 
     /** For one who has entered. Null if this store cannot be followed so. */
     synchronized @Nullable Place join(StoredLayout keys, String own) {
-        Line line = lines.remove(keys.start());
+        WatchedQueue line = lines.remove(keys.start());
         if (line == null || line.over) {
-            line = new Line();
+            line = new WatchedQueue();
             line.watching = opener.watch(keys, line);
             if (line.watching == null) {
                 return null;
@@ -65,7 +65,7 @@ final class LineWatches {
 
     /** Ends the watch of this name, if nobody here waits by it. */
     synchronized void leave(StoredLayout keys) {
-        Line line = lines.get(keys.start());
+        WatchedQueue line = lines.get(keys.start());
         if (line != null && line.places.isEmpty()) {
             lines.remove(keys.start());
             line.close();
@@ -75,7 +75,7 @@ final class LineWatches {
     /** A key that went. */
     private record Gone(String key, long revision) {}
 
-    private final class Line implements Watching.Departures {
+    private final class WatchedQueue implements KeyWatch.Departures {
         private final List<Place> places = new ArrayList<>();
         private final Deque<Gone> last = new ArrayDeque<>();
 
@@ -84,18 +84,18 @@ final class LineWatches {
 
         private boolean over;
         private long idleFrom;
-        private @Nullable Watching watching;
+        private @Nullable KeyWatch watching;
 
         @Override
         public void begun(long revision) {
-            synchronized (LineWatches.this) {
+            synchronized (QueueWatches.this) {
                 from = revision;
             }
         }
 
         @Override
         public void gone(String key, long revision) {
-            synchronized (LineWatches.this) {
+            synchronized (QueueWatches.this) {
                 Gone gone = new Gone(key, revision);
                 last.add(gone);
                 if (last.size() > REMEMBERED) {
@@ -111,7 +111,7 @@ final class LineWatches {
 
         @Override
         public void over() {
-            synchronized (LineWatches.this) {
+            synchronized (QueueWatches.this) {
                 over = true;
                 places.forEach(place -> place.turn.complete(false));
             }
@@ -127,26 +127,26 @@ final class LineWatches {
 
     /** Of one who waits, for his thread. */
     final class Place implements AutoCloseable {
-        private final Line line;
+        private final WatchedQueue line;
         private final String own;
         private final Set<String> ahead = new HashSet<>();
         private long revision = Long.MAX_VALUE;
         private final CompletableFuture<Boolean> turn = new CompletableFuture<>();
 
-        private Place(Line line, String own) {
+        private Place(WatchedQueue line, String own) {
             this.line = line;
             this.own = own;
         }
 
         /** Waits until the store watches; false if it does not. */
         boolean begun(Deadline limit) throws InterruptedException {
-            Watching watching = line.watching;
+            KeyWatch watching = line.watching;
             return watching != null && watching.begun(limit);
         }
 
         /** Whether it is told of all who go of those that were ahead then. */
         boolean follows(QueueView seen) {
-            synchronized (LineWatches.this) {
+            synchronized (QueueWatches.this) {
                 if (line.over || line.from > seen.revision()) {
                     return false;
                 }
@@ -180,11 +180,11 @@ final class LineWatches {
 
         @Override
         public void close() {
-            synchronized (LineWatches.this) {
+            synchronized (QueueWatches.this) {
                 line.places.remove(this);
                 line.idleFrom = System.nanoTime();
-                for (Iterator<Line> all = lines.values().iterator(); lines.size() > KEPT && all.hasNext(); ) {
-                    Line oldest = all.next();
+                for (Iterator<WatchedQueue> all = lines.values().iterator(); lines.size() > KEPT && all.hasNext(); ) {
+                    WatchedQueue oldest = all.next();
                     if (oldest.places.isEmpty()) {
                         all.remove();
                         oldest.close();

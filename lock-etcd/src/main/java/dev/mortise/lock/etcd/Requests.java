@@ -14,7 +14,7 @@ import java.util.List;
  *
  * @param resendAfter the nanoseconds without a response after which a request is resent
  */
-record Wire(Transport transport, long resendAfter) {
+record Requests(Transport transport, long resendAfter) {
 
     /** Operations per transaction. etcd allows 128 by default. */
     static final int BATCH = 100;
