@@ -1,5 +1,7 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.FaultLocks.WATCHED;
+
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -41,7 +43,7 @@ final class FaultHolder {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
             try {
-                return locks.lock(clients.prefix + "h")
+                return locks.lock(clients.prefix + WATCHED)
                         .tryAcquire(delays.longest())
                         .orElseThrow(() -> new IllegalStateException("a free lock was not granted: see rule 1.2"));
             } catch (LockStoreException e) {
@@ -61,7 +63,7 @@ final class FaultHolder {
             if (held && now > deadline) {
                 clients.broken(
                         Rule.R6_8,
-                        "h",
+                        WATCHED,
                         "the holder relied on its lease " + (now - deadline) / 1_000_000
                                 + " ms after the deadline that follows from the store's responses");
                 return;
@@ -82,7 +84,7 @@ final class FaultHolder {
         if (lease.isHeld()) {
             clients.broken(
                     Rule.R6_8,
-                    "h",
+                    WATCHED,
                     "the holder still relied on its lease of " + length + " after "
                             + delays.longest() + " of " + fault
                             + ", which blocks all responses from the store");

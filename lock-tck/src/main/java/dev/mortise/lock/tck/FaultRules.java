@@ -1,5 +1,10 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.FaultLocks.LOAD;
+import static dev.mortise.lock.tck.FaultLocks.STREAM;
+import static dev.mortise.lock.tck.FaultLocks.UNDONE;
+import static dev.mortise.lock.tck.FaultLocks.WARM_UP;
+
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Checker.Verdict;
@@ -30,6 +35,8 @@ final class FaultRules {
     /** Of these a store or a client needs no help. */
     private static final Set<StoreEvent> CAUSED_BY_THE_KIT =
             EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
+
+    private static final String BACKGROUND_LOCKS = ".*-(" + LOAD + "|" + WARM_UP + "|" + STREAM + "\\d+)";
 
     private final Map<Rule, Found> found = new EnumMap<>(Rule.class);
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
@@ -231,7 +238,7 @@ final class FaultRules {
                     part(
                             events,
                             e -> about.isEmpty()
-                                    ? !e.name().matches(".*-(l|t|s\\d+)")
+                                    ? !e.name().matches(BACKGROUND_LOCKS)
                                     : e.name().equals(about)));
         }
         boolean exclusion = false;
@@ -248,7 +255,8 @@ final class FaultRules {
             for (Finding finding : verdict.findings()) {
                 Rule rule = FaultTable.underOneFault(finding.rule(), befell, guarantees);
                 if (rule != null) {
-                    boolean late = rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-x\\d");
+                    boolean late =
+                            rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-" + UNDONE + "\\d");
                     take(name, new Finding(late ? Rule.R7_10 : rule, finding.what()), part);
                 }
             }

@@ -1,5 +1,8 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.FaultLocks.LOAD;
+import static dev.mortise.lock.tck.FaultLocks.STREAM;
+
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.FaultClients.Try;
 import java.util.concurrent.CountDownLatch;
@@ -8,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 /** The loops that run in the background of an {@link Ordeal}, each on its own thread. */
 final class FaultWorkloads {
     /** Claims granted one after the other while the fault begins. More takes longer to look at. */
-    private static final int STREAM = 40;
+    private static final int STREAM_LENGTH = 40;
 
     private final FaultClients clients;
     private final Delays delays;
@@ -32,7 +35,7 @@ final class FaultWorkloads {
     /** Two clients that take one lock in turn, and do with the resource what it is for. */
     void load(Recorder.Client client) throws InterruptedException {
         for (int i = 0; !stopLoad; i++) {
-            Try made = clients.acquire(client, "l", clients.shortLease);
+            Try made = clients.acquire(client, LOAD, clients.shortLease);
             if (made.grant != null) {
                 clients.access(made, Op.READ);
                 TimeUnit.MILLISECONDS.sleep(1 + i % 3);
@@ -50,8 +53,8 @@ final class FaultWorkloads {
 
     /** Claims that are granted right before the fault, and as long as it lets them. */
     void stream(Recorder.Client client, CountDownLatch begun) throws InterruptedException {
-        for (int i = 0; i < STREAM && !stopStream; i++) {
-            clients.access(clients.acquire(client, "s" + i, clients.longLease), Op.READ);
+        for (int i = 0; i < STREAM_LENGTH && !stopStream; i++) {
+            clients.access(clients.acquire(client, STREAM + i, clients.longLease), Op.READ);
             begun.countDown();
             TimeUnit.MILLISECONDS.sleep(8);
         }

@@ -1,5 +1,21 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.FaultLocks.ABANDONED_BEFORE;
+import static dev.mortise.lock.tck.FaultLocks.ABANDONED_DURING;
+import static dev.mortise.lock.tck.FaultLocks.ACQUIRED;
+import static dev.mortise.lock.tck.FaultLocks.ACQUIRED_SHORT;
+import static dev.mortise.lock.tck.FaultLocks.AWAITED;
+import static dev.mortise.lock.tck.FaultLocks.CRASHED;
+import static dev.mortise.lock.tck.FaultLocks.HANDED_OVER;
+import static dev.mortise.lock.tck.FaultLocks.HELD;
+import static dev.mortise.lock.tck.FaultLocks.LOAD;
+import static dev.mortise.lock.tck.FaultLocks.RELEASED;
+import static dev.mortise.lock.tck.FaultLocks.RENEWED;
+import static dev.mortise.lock.tck.FaultLocks.STREAM;
+import static dev.mortise.lock.tck.FaultLocks.UNDONE;
+import static dev.mortise.lock.tck.FaultLocks.WARM_UP;
+import static dev.mortise.lock.tck.FaultLocks.WATCHED;
+
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Event.Op;
@@ -103,16 +119,16 @@ final class Ordeal {
         }
 
         void play() throws Exception {
-            Try held = clients.acquire(one, "a", clients.longLease);
-            Try renewed = clients.acquire(one, "b", clients.longLease);
-            Try released = clients.acquire(two, "c", clients.longLease);
-            Try handedOver = clients.acquire(two, "d", clients.longLease);
-            clients.leave(one, "g");
-            Try waitedFor = clients.acquire(one, "w", clients.longLease);
+            Try held = clients.acquire(one, HELD, clients.longLease);
+            Try renewed = clients.acquire(one, RENEWED, clients.longLease);
+            Try released = clients.acquire(two, RELEASED, clients.longLease);
+            Try handedOver = clients.acquire(two, HANDED_OVER, clients.longLease);
+            clients.leave(one, ABANDONED_BEFORE);
+            Try waitedFor = clients.acquire(one, AWAITED, clients.longLease);
             clients.write(held);
-            Thread waiter = threads.start(() -> workloads.waitFor("w", waits));
+            Thread waiter = threads.start(() -> workloads.waitFor(AWAITED, waits));
             FaultHolder holder = new FaultHolder(engines, clients, threads, guarantees, delays);
-            Thread contender = threads.start(() -> workloads.contend("h", two));
+            Thread contender = threads.start(() -> workloads.contend(WATCHED, two));
             List<Thread> load =
                     List.of(threads.start(() -> workloads.load(two)), threads.start(() -> workloads.load(three)));
             CountDownLatch streams = new CountDownLatch(3);
@@ -120,7 +136,7 @@ final class Ordeal {
             await(streams);
             // What a client keeps in stock for claims of this length is fresh then.
             for (Recorder.Client each : List.of(one, two, three)) {
-                clients.release(clients.acquire(each, "t", clients.shortLease));
+                clients.release(clients.acquire(each, WARM_UP, clients.shortLease));
             }
 
             long from = System.nanoTime();
@@ -170,23 +186,23 @@ final class Ordeal {
                 during.add(threads.start(() -> clients.adopt(one, handedOver)));
             }
             Thread first = threads.start(() -> {
-                Try made = clients.acquire(three, "e", clients.longLease);
+                Try made = clients.acquire(three, ACQUIRED, clients.longLease);
                 clients.write(made);
             });
             during.add(first);
             during.add(threads.start(() -> {
-                if (clients.acquire(two, "a", clients.longLease).unanswered) {
+                if (clients.acquire(two, HELD, clients.longLease).unanswered) {
                     return;
                 }
-                clients.acquire(two, "b", clients.longLease);
-                clients.acquire(two, "f", clients.shortLease);
+                clients.acquire(two, RENEWED, clients.longLease);
+                clients.acquire(two, ACQUIRED_SHORT, clients.shortLease);
             }));
             // May be under way still when it is undone, and arrive after that. One of each client, because it takes
             // one that need not ask the store for anything else first.
             for (Recorder.Client each : List.of(one, two, three)) {
-                during.add(threads.start(() -> clients.release(clients.leave(each, "x" + each.number))));
+                during.add(threads.start(() -> clients.release(clients.leave(each, UNDONE + each.number))));
             }
-            during.add(threads.start(() -> clients.leave(three, "y")));
+            during.add(threads.start(() -> clients.leave(three, ABANDONED_DURING)));
             // A client that comes now. How long it takes to connect is the Store's business.
             comes = threads.start(() -> {
                 Recorder.Client client = clients.connectIfItCan();
@@ -197,10 +213,10 @@ final class Ordeal {
                     comer = client;
                 }
                 first.join();
-                Try second = clients.acquire(client, "e", clients.longLease);
+                Try second = clients.acquire(client, ACQUIRED, clients.longLease);
                 clients.write(second);
-                if (!second.unanswered && !clients.acquire(client, "a", clients.longLease).unanswered) {
-                    clients.acquire(client, "f", clients.shortLease);
+                if (!second.unanswered && !clients.acquire(client, HELD, clients.longLease).unanswered) {
+                    clients.acquire(client, ACQUIRED_SHORT, clients.shortLease);
                 }
             });
         }
@@ -222,10 +238,10 @@ final class Ordeal {
 
         /** Whether what was granted before is still known: a client that has never held anything asks. */
         private void stillHeld(Recorder.Client after) throws Exception {
-            Set<String> names = new LinkedHashSet<>(List.of("a", "b", "c", "d", "e"));
+            Set<String> names = new LinkedHashSet<>(List.of(HELD, RENEWED, RELEASED, HANDED_OVER, ACQUIRED));
             for (Try each : clients.tries) {
                 String name = each.claim.name().substring(prefix.length());
-                if (name.startsWith("s")) {
+                if (name.startsWith(STREAM)) {
                     names.add(name);
                 }
             }
@@ -255,7 +271,7 @@ final class Ordeal {
             if (waiter.isAlive() && promised) {
                 clients.broken(
                         Rule.R6_4,
-                        "w",
+                        AWAITED,
                         "a client that had been waiting since before the fault did not get the lock within "
                                 + most.toMillis() + " ms, although the lock was released");
             }
@@ -275,14 +291,27 @@ final class Ordeal {
         }
 
         private void hadAgain(Recorder.Client after) throws Exception {
-            List<String> names =
-                    new ArrayList<>(List.of("a", "b", "c", "d", "e", "f", "h", "l", "t", "w", "x0", "x1", "x2", "s0"));
+            List<String> names = new ArrayList<>(List.of(
+                    HELD,
+                    RENEWED,
+                    RELEASED,
+                    HANDED_OVER,
+                    ACQUIRED,
+                    ACQUIRED_SHORT,
+                    WATCHED,
+                    LOAD,
+                    WARM_UP,
+                    AWAITED,
+                    UNDONE + 0,
+                    UNDONE + 1,
+                    UNDONE + 2,
+                    STREAM + 0));
             if (!stepsForGood()) {
-                names.addAll(List.of("g", "y", "k"));
+                names.addAll(List.of(ABANDONED_BEFORE, ABANDONED_DURING, CRASHED));
             }
             Recorder.Client came = comer;
             for (String name : names) {
-                boolean all = name.equals("a") || name.equals("t");
+                boolean all = name.equals(HELD) || name.equals(WARM_UP);
                 for (Recorder.Client client : all ? List.of(after, one, came == null ? two : came) : List.of(after)) {
                     Try made = untilGranted(client, name);
                     if (made.grant == null) {
@@ -322,9 +351,9 @@ final class Ordeal {
             }
         }
         Recorder.Client crashing = clients.connectWhenWell(5);
-        Try held = clients.leave(crashing, "k");
+        Try held = clients.leave(crashing, CRASHED);
         threads.start(() -> {
-            Try waits = new Try(crashing, clients.claim("a", clients.shortLease));
+            Try waits = new Try(crashing, clients.claim(HELD, clients.shortLease));
             waits.leftToItself = true;
             clients.acquire(waits, delays.longest());
         });
@@ -358,7 +387,7 @@ final class Ordeal {
         for (Event e : clients.recorder.history.events()) {
             boolean within = e.client() >= 0 && e.invoked() >= begun && e.returned() <= closing;
             String asked = e.name().substring(Math.min(prefix.length(), e.name().length()));
-            boolean fresh = asked.startsWith("x") || asked.equals("y");
+            boolean fresh = asked.startsWith(UNDONE) || asked.equals(ABANDONED_DURING);
             boolean answered =
                     e.outcome() == Outcome.DONE || (e.outcome() == Outcome.REFUSED && e.op() == Op.ACQUIRE && fresh);
             if (within && answered && e.op() != Op.READ && e.op() != Op.WRITE && e.op() != Op.LOST) {
@@ -386,7 +415,7 @@ final class Ordeal {
                 clients.release(made);
             }
             if (System.nanoTime() - until > 0) {
-                boolean late = fault == Fault.REQUESTS_LATE && name.startsWith("x");
+                boolean late = fault == Fault.REQUESTS_LATE && name.startsWith(UNDONE);
                 clients.broken(
                         late ? Rule.R7_10 : Rule.R6_4,
                         name,
