@@ -62,23 +62,22 @@ final class FeatureRules {
 
     private static RuleResult run(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
         try (Trial trial = new Trial(store, settings, guarantees)) {
-            Calls calls = new Calls(trial, settings, guarantees);
             return RuleResult.passed(
                     rule,
                     switch (rule) {
-                        case R9_1 -> MarkTrials.compareAndSet(calls);
-                        case R9_2 -> MarkTrials.names(calls);
-                        case R9_3 -> MarkTrials.simultaneous(calls);
-                        case R9_4 -> MarkTrials.lostResponses(calls);
-                        case R9_5 -> MarkTrials.interrupts(calls);
-                        case R9_7 -> SlotTrials.oncePerSlot(calls);
-                        case R9_8 -> ListingTrials.heldLocks(calls);
-                        case R9_9 -> ListingTrials.nothingElse(calls);
-                        case R9_10 -> DetachTrials.staysAdoptable(calls);
-                        case R9_11 -> DetachTrials.endsAfterOneLease(calls);
-                        case R9_12 -> DetachTrials.manyTickets(calls);
-                        case R9_13 -> DetachTrials.waiterFollowsHeir(calls);
-                        case R9_14 -> RevokeTrials.noOverlap(calls);
+                        case R9_1 -> MarkTrials.compareAndSet(trial);
+                        case R9_2 -> MarkTrials.names(trial);
+                        case R9_3 -> MarkTrials.simultaneous(trial);
+                        case R9_4 -> MarkTrials.lostResponses(trial);
+                        case R9_5 -> MarkTrials.interrupts(trial);
+                        case R9_7 -> SlotTrials.oncePerSlot(trial);
+                        case R9_8 -> ListingTrials.heldLocks(trial);
+                        case R9_9 -> ListingTrials.nothingElse(trial);
+                        case R9_10 -> DetachTrials.staysAdoptable(trial);
+                        case R9_11 -> DetachTrials.endsAfterOneLease(trial);
+                        case R9_12 -> DetachTrials.manyTickets(trial);
+                        case R9_13 -> DetachTrials.waiterFollowsHeir(trial);
+                        case R9_14 -> RevokeTrials.noOverlap(trial);
                         default -> throw new IllegalArgumentException(rule.number());
                     });
         } catch (Trial.Untestable e) {

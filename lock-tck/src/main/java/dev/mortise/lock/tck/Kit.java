@@ -156,8 +156,7 @@ final class Kit implements AutoCloseable {
     }
 
     private RuleResult judgeUnanswered(Rule rule) throws Exception {
-        Unanswered.Tried tried =
-                Unanswered.test(rule, store, clients.guarantees(), settings.delays(), settings.prefix());
+        Unanswered.Tried tried = Unanswered.test(rule, store, settings, guarantees());
         if (tried.seen() != null) {
             Scenario scenario = new Scenario("a dedicated test; see Unanswered.java", List.of());
             Duration lease = settings.delays().shortLease(clients.guarantees(), 1);

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.Calls.require;
+import static dev.mortise.lock.tck.Trial.require;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.spi.Grant;
@@ -54,29 +54,29 @@ final class ListingTrials {
             "\ud83d\udd13");
 
     private final Map<String, Grant> held = new ConcurrentHashMap<>();
-    private final Calls calls;
+    private final Trial trial;
     private final LockBackend owner;
     private final LockBackend reader;
     private final String prefix;
 
-    private ListingTrials(Calls calls) {
-        this.calls = calls;
-        owner = calls.connect();
-        reader = calls.connect();
-        prefix = calls.trial().newName();
+    private ListingTrials(Trial trial) {
+        this.trial = trial;
+        owner = trial.connect();
+        reader = trial.connect();
+        prefix = trial.newName();
     }
 
-    static int heldLocks(Calls calls) throws Exception {
-        return new ListingTrials(calls).heldLocks();
+    static int heldLocks(Trial trial) throws Exception {
+        return new ListingTrials(trial).heldLocks();
     }
 
-    static int nothingElse(Calls calls) throws Exception {
-        return new ListingTrials(calls).nothingElse();
+    static int nothingElse(Trial trial) throws Exception {
+        return new ListingTrials(trial).nothingElse();
     }
 
     private int heldLocks() throws Exception {
         check(prefix, NO_LIMIT);
-        Calls.inParallel(ENDS.size(), i -> hold(prefix + ENDS.get(i)));
+        Trial.inParallel(ENDS.size(), i -> hold(prefix + ENDS.get(i)));
         hold(prefix + "x".repeat(512 - prefix.length()));
         for (String end : ENDS) {
             check(prefix + end, NO_LIMIT);
@@ -85,7 +85,7 @@ final class ListingTrials {
         check(prefix + "x".repeat(600), NO_LIMIT);
         for (int from = 0; from < MANY; from += 50) {
             int offset = from;
-            Calls.inParallel(50, i -> hold(prefix + "n" + (offset + i)));
+            Trial.inParallel(50, i -> hold(prefix + "n" + (offset + i)));
             renew();
         }
         List<Integer> limits = List.of(1, 7, MANY - 1, Integer.MAX_VALUE);
@@ -93,16 +93,16 @@ final class ListingTrials {
             check(prefix, limit);
         }
         check(prefix + "\u00e9", 2);
-        if (calls.settings().alone()) {
+        if (trial.settings().alone()) {
             check("", NO_LIMIT);
         }
         List<Grant> all = List.copyOf(held.values());
-        Calls.inParallel(all.size(), i -> owner.release(all.get(i).claim()));
+        Trial.inParallel(all.size(), i -> owner.release(all.get(i).claim()));
         return ENDS.size() + limits.size() + 4;
     }
 
     private void hold(String name) throws InterruptedException {
-        held.put(name, Calls.acquire(owner, name, calls.longLease()));
+        held.put(name, Trial.acquire(owner, name, trial.longLease()));
     }
 
     /** Renews the grants that have used a third of their lease. */
@@ -135,34 +135,34 @@ final class ListingTrials {
         });
         if (listed.size() < limit) {
             held.forEach((name, grant) -> require(
-                    !name.startsWith(start) || listed.containsKey(name) || Calls.overdue(grant),
+                    !name.startsWith(start) || listed.containsKey(name) || Trial.overdue(grant),
                     call + " lacks the held lock " + Names.show(name)));
         }
     }
 
     private int nothingElse() throws Exception {
-        Grant expiring = Calls.acquire(
-                owner, prefix + "a-expired", calls.settings().delays().shortLease(calls.guarantees(), 1));
-        long expired = calls.latestEnd(expiring.lease());
+        Grant expiring = Trial.acquire(
+                owner, prefix + "a-expired", trial.settings().delays().shortLease(trial.guarantees(), 1));
+        long expired = trial.latestEnd(expiring.lease());
         owner.release(
-                Calls.acquire(owner, prefix + "b-released", calls.longLease()).claim());
-        if (calls.guarantees().marks() && ForwardingBackend.overrides(owner, "advance")) {
-            owner.advance(calls.claim(prefix + "c-mark"), 0, 5);
+                Trial.acquire(owner, prefix + "b-released", trial.longLease()).claim());
+        if (trial.guarantees().marks() && ForwardingBackend.overrides(owner, "advance")) {
+            owner.advance(trial.claim(prefix + "c-mark"), 0, 5);
         }
         String name = prefix + "d-held";
         hold(name);
-        LockClient waiting = calls.client(calls.connect(), calls.longLease());
-        Future<Void> waiter = calls.trial().startWaiter(waiting, name);
+        LockClient waiting = trial.client(trial.connect(), trial.longLease());
+        Future<Void> waiter = trial.startWaiter(waiting, name);
         while (System.nanoTime() - expired < 0) {
             renew();
-            calls.trial().pause(0.05);
+            trial.pause(0.05);
         }
         Set<String> names = reader.holders(prefix, NO_LIMIT).keySet();
         require(Set.of(name).containsAll(names), "one lock is held, but the listing has " + names);
         // What is not listed must not use up the limit either.
         check(prefix, 1);
         held.values().forEach(grant -> owner.release(grant.claim()));
-        Trial.await(waiter, calls.trial().recovery(waiting), "a wait for a released lock");
+        Trial.await(waiter, trial.recovery(waiting), "a wait for a released lock");
         return 2;
     }
 }

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.Calls.require;
+import static dev.mortise.lock.tck.Trial.require;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
@@ -27,52 +27,52 @@ final class MarkTrials {
 
     private MarkTrials() {}
 
-    static int compareAndSet(Calls calls) {
-        LockBackend one = calls.connect();
-        LockBackend two = calls.connect();
-        String name = calls.trial().newName();
-        refused(one.advance(calls.claim(name), -1, 7), 0, "a read of a new mark");
-        refused(read(calls, two, name), 0, "a second read of a new mark");
-        Claim first = calls.claim(name);
+    static int compareAndSet(Trial trial) {
+        LockBackend one = trial.connect();
+        LockBackend two = trial.connect();
+        String name = trial.newName();
+        refused(one.advance(trial.claim(name), -1, 7), 0, "a read of a new mark");
+        refused(read(trial, two, name), 0, "a second read of a new mark");
+        Claim first = trial.claim(name);
         accepted(one.advance(first, 0, 9), "an advance from 0 of a new mark");
         accepted(one.advance(first, 0, 9), "a retry by the owner that set the mark");
         accepted(one.advance(first, 9, 50), "another call by the owner that set the mark");
-        refused(read(calls, two, name), 9, "a read after that owner's further calls");
-        refused(two.advance(calls.claim(name), 8, 9), 9, "an advance from 8 to 9");
-        refused(two.advance(calls.claim(name), 8, 20), 9, "an advance from 8 to 20");
-        accepted(two.advance(calls.claim(name), 9, 10), "an advance from 9 of the mark 9");
+        refused(read(trial, two, name), 9, "a read after that owner's further calls");
+        refused(two.advance(trial.claim(name), 8, 9), 9, "an advance from 8 to 9");
+        refused(two.advance(trial.claim(name), 8, 20), 9, "an advance from 8 to 20");
+        accepted(two.advance(trial.claim(name), 9, 10), "an advance from 9 of the mark 9");
         refused(one.advance(first, 0, 9), 10, "a retry by an earlier owner");
-        refused(one.advance(calls.claim(name), 9, 11), 10, "an advance from 9");
-        accepted(one.advance(calls.claim(name), 100, LARGEST - 1), "an advance from 100 of the mark 10");
-        refused(two.advance(calls.claim(name), LARGEST - 2, LARGEST), LARGEST - 1, "an advance from 2^53 - 3");
-        accepted(two.advance(calls.claim(name), LARGEST - 1, LARGEST), "an advance to 2^53 - 1");
-        refused(read(calls, one, name), LARGEST, "a read of the largest mark");
-        accepted(one.advance(calls.claim(name), Long.MAX_VALUE, 1), "a reset");
-        refused(read(calls, two, name), 1, "a read after a reset");
-        accepted(two.advance(calls.claim(name), 1, 2), "an advance after a reset");
+        refused(one.advance(trial.claim(name), 9, 11), 10, "an advance from 9");
+        accepted(one.advance(trial.claim(name), 100, LARGEST - 1), "an advance from 100 of the mark 10");
+        refused(two.advance(trial.claim(name), LARGEST - 2, LARGEST), LARGEST - 1, "an advance from 2^53 - 3");
+        accepted(two.advance(trial.claim(name), LARGEST - 1, LARGEST), "an advance to 2^53 - 1");
+        refused(read(trial, one, name), LARGEST, "a read of the largest mark");
+        accepted(one.advance(trial.claim(name), Long.MAX_VALUE, 1), "a reset");
+        refused(read(trial, two, name), 1, "a read after a reset");
+        accepted(two.advance(trial.claim(name), 1, 2), "an advance after a reset");
         one.close();
         two.close();
-        refused(read(calls, calls.connect(), name), 2, "a read after the clients closed");
+        refused(read(trial, trial.connect(), name), 2, "a read after the clients closed");
         return 19;
     }
 
-    static int names(Calls calls) throws InterruptedException {
-        LockBackend backend = calls.connect();
-        String prefix = calls.trial().newName();
-        List<String> names = awkwardNames(prefix, calls.settings().alone());
+    static int names(Trial trial) throws InterruptedException {
+        LockBackend backend = trial.connect();
+        String prefix = trial.newName();
+        List<String> names = awkwardNames(prefix, trial.settings().alone());
         for (int i = 0; i < names.size(); i++) {
             accepted(
-                    backend.advance(calls.claim(names.get(i)), 0, i + 1),
+                    backend.advance(trial.claim(names.get(i)), 0, i + 1),
                     "the first advance of " + Names.show(names.get(i)));
         }
         String name = names.get(0);
         require(backend.holder(name).isEmpty(), "holder() reported a mark as a holder");
-        Grant held = Calls.acquire(backend, name, calls.longLease());
-        refused(read(calls, backend, name), 1, "a read while the lock is held");
-        accepted(calls.connect().advance(calls.claim(name), 1, 1), "an advance while another client holds the lock");
-        require(backend.release(held.claim()) || Calls.overdue(held), "an advance ended the lock of the same name");
+        Grant held = Trial.acquire(backend, name, trial.longLease());
+        refused(read(trial, backend, name), 1, "a read while the lock is held");
+        accepted(trial.connect().advance(trial.claim(name), 1, 1), "an advance while another client holds the lock");
+        require(backend.release(held.claim()) || Trial.overdue(held), "an advance ended the lock of the same name");
         for (int i = 0; i < names.size(); i++) {
-            refused(read(calls, backend, names.get(i)), i + 1, "a read of " + Names.show(names.get(i)));
+            refused(read(trial, backend, names.get(i)), i + 1, "a read of " + Names.show(names.get(i)));
         }
         return names.size();
     }
@@ -94,23 +94,23 @@ final class MarkTrials {
         return name.getBytes(StandardCharsets.UTF_8).length;
     }
 
-    static int simultaneous(Calls calls) throws Exception {
-        List<LockBackend> backends = Stream.generate(calls::connect).limit(4).toList();
-        String name = calls.trial().newName();
+    static int simultaneous(Trial trial) throws Exception {
+        List<LockBackend> backends = Stream.generate(trial::connect).limit(4).toList();
+        String name = trial.newName();
         int rounds = 40;
         for (int round = 0; round < rounds; round++) {
             // The first write of a mark is often another statement than the later ones.
-            boolean fresh = calls.settings().alone() && round % 2 == 1;
-            race(calls, backends, fresh ? calls.trial().newName() : name, fresh ? 0 : round);
+            boolean fresh = trial.settings().alone() && round % 2 == 1;
+            race(trial, backends, fresh ? trial.newName() : name, fresh ? 0 : round);
         }
         return rounds;
     }
 
-    private static void race(Calls calls, List<LockBackend> backends, String name, long from) throws Exception {
+    private static void race(Trial trial, List<LockBackend> backends, String name, long from) throws Exception {
         CyclicBarrier start = new CyclicBarrier(backends.size());
         AtomicInteger winners = new AtomicInteger();
-        Calls.inParallel(backends.size(), i -> {
-            Claim by = calls.claim(name);
+        Trial.inParallel(backends.size(), i -> {
+            Claim by = trial.claim(name);
             start.await();
             OptionalLong answer = backends.get(i).advance(by, from, from + 1);
             if (answer.isEmpty()) {
@@ -121,21 +121,21 @@ final class MarkTrials {
         });
         require(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
         if (winners.get() == 1) {
-            refused(read(calls, backends.get(0), name), from + 1, "a read after a race");
+            refused(read(trial, backends.get(0), name), from + 1, "a read after a race");
         }
     }
 
-    static int lostResponses(Calls calls) throws Exception {
-        Faults faults = calls.trial().faults();
-        LockBackend backend = calls.connect();
-        String name = calls.trial().newName();
+    static int lostResponses(Trial trial) throws Exception {
+        Faults faults = trial.faults();
+        LockBackend backend = trial.connect();
+        String name = trial.newName();
         int lost = 0;
         for (long mark = 0; mark < 8 && lost < 4; mark++) {
-            Claim by = calls.claim(name);
-            Claim rival = calls.claim(name);
+            Claim by = trial.claim(name);
+            Claim rival = trial.claim(name);
             for (Claim claim : List.of(by, rival)) {
                 // Also reconnects, so that the lost response is not that of a handshake.
-                untilAnswered(calls, backend, calls.claim(name), -1, 1);
+                untilAnswered(trial, backend, trial.claim(name), -1, 1);
                 BooleanSupplier dropped = faults.loseReply();
                 OptionalLong answer;
                 try {
@@ -143,10 +143,10 @@ final class MarkTrials {
                 } catch (LockStoreException e) {
                     faults.heal();
                     if (!e.mayHaveTakenEffect() && claim.equals(by)) {
-                        OptionalLong now = untilAnswered(calls, backend, calls.claim(name), -1, 1);
+                        OptionalLong now = untilAnswered(trial, backend, trial.claim(name), -1, 1);
                         refused(now, mark, "a read after an advance that failed with mayHaveTakenEffect() false");
                     }
-                    answer = untilAnswered(calls, backend, claim, mark, mark + 1);
+                    answer = untilAnswered(trial, backend, claim, mark, mark + 1);
                 } finally {
                     faults.heal();
                 }
@@ -164,22 +164,22 @@ final class MarkTrials {
         return lost;
     }
 
-    static int interrupts(Calls calls) throws Exception {
-        LockBackend backend = calls.connect();
-        String name = calls.trial().newName();
-        interrupt(calls, backend, calls.claim(name), 0, true);
-        Faults faults = calls.trial().store().faults().orElse(null);
+    static int interrupts(Trial trial) throws Exception {
+        LockBackend backend = trial.connect();
+        String name = trial.newName();
+        interrupt(trial, backend, trial.claim(name), 0, true);
+        Faults faults = trial.store().faults().orElse(null);
         if (faults == null) {
             return 1;
         }
-        calls.trial().closeLater(faults::heal);
-        faults.delayReplies(calls.trial().seconds(0.1));
-        interrupt(calls, backend, calls.claim(name), 1, false);
+        trial.closeLater(faults::heal);
+        faults.delayReplies(trial.seconds(0.1));
+        interrupt(trial, backend, trial.claim(name), 1, false);
         return 2;
     }
 
     /** Interrupts an advance before it starts, or while its response is delayed. */
-    private static void interrupt(Calls calls, LockBackend backend, Claim by, long from, boolean before)
+    private static void interrupt(Trial trial, LockBackend backend, Claim by, long from, boolean before)
             throws Exception {
         FutureTask<Boolean> call = new FutureTask<>(() -> {
             if (before) {
@@ -194,19 +194,19 @@ final class MarkTrials {
         });
         Thread thread = Threads.start("lock-tck", call);
         if (!before) {
-            calls.trial().pause(0.03);
+            trial.pause(0.03);
             thread.interrupt();
         }
-        boolean kept = Trial.await(call, calls.trial().seconds(20), "an interrupted advance");
+        boolean kept = Trial.await(call, trial.seconds(20), "an interrupted advance");
         require(kept || !before, "advance cleared the thread's interrupt status");
-        calls.trial().store().faults().ifPresent(Faults::heal);
-        accepted(untilAnswered(calls, backend, by, from, from + 1), "the retry of an interrupted advance");
-        refused(read(calls, backend, by.name()), from + 1, "a read after an interrupted advance");
+        trial.store().faults().ifPresent(Faults::heal);
+        accepted(untilAnswered(trial, backend, by, from, from + 1), "the retry of an interrupted advance");
+        refused(read(trial, backend, by.name()), from + 1, "a read after an interrupted advance");
     }
 
-    private static OptionalLong untilAnswered(Calls calls, LockBackend backend, Claim by, long from, long to)
+    private static OptionalLong untilAnswered(Trial trial, LockBackend backend, Claim by, long from, long to)
             throws InterruptedException {
-        Duration limit = calls.trial().seconds(10);
+        Duration limit = trial.seconds(10);
         long began = System.nanoTime();
         while (true) {
             try {
@@ -215,13 +215,13 @@ final class MarkTrials {
                 if (System.nanoTime() - began > limit.toNanos()) {
                     throw e;
                 }
-                calls.trial().pause(0.02);
+                trial.pause(0.02);
             }
         }
     }
 
-    private static OptionalLong read(Calls calls, LockBackend backend, String name) {
-        return backend.advance(calls.claim(name), -1, 1);
+    private static OptionalLong read(Trial trial, LockBackend backend, String name) {
+        return backend.advance(trial.claim(name), -1, 1);
     }
 
     private static void accepted(OptionalLong answer, String call) {

@@ -79,7 +79,7 @@ final class MarkWatch implements AutoCloseable {
     }
 
     private Claim nextClaim() {
-        return Calls.claim(prefix + "mark" + confirmed.size(), lease);
+        return Trial.claim(prefix + "mark" + confirmed.size(), lease);
     }
 
     /** Stops writing, and returns what broke the rule, or null. */
@@ -92,7 +92,7 @@ final class MarkWatch implements AutoCloseable {
         while (seen == null && next < confirmed.size()) {
             try (LockBackend backend = store.connect()) {
                 for (; next < confirmed.size(); next++) {
-                    OptionalLong mark = backend.advance(Calls.claim(confirmed.get(next), lease), -1, 1);
+                    OptionalLong mark = backend.advance(Trial.claim(confirmed.get(next), lease), -1, 1);
                     if (!mark.equals(OptionalLong.of(VALUE))) {
                         return "a mark that was confirmed as " + VALUE + " was read as " + mark.orElse(0);
                     }

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.Calls.require;
+import static dev.mortise.lock.tck.Trial.require;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
@@ -18,71 +18,71 @@ import java.util.function.BooleanSupplier;
 final class RevokeTrials {
     private RevokeTrials() {}
 
-    static int noOverlap(Calls calls) throws Exception {
-        LockBackend backend = calls.connect();
-        Grant sample = Calls.acquire(backend, calls.trial().newName(), calls.longLease());
+    static int noOverlap(Trial trial) throws Exception {
+        LockBackend backend = trial.connect();
+        Grant sample = Trial.acquire(backend, trial.newName(), trial.longLease());
         Optional<Duration> lease = backend.holder(sample.name()).flatMap(Holder::lease);
         backend.release(sample.claim());
         if (lease.isEmpty()) {
             throw new Trial.Untestable("holder() does not report the lease");
         }
         List<Parallel.Task> cases =
-                List.of(() -> pausedHolder(calls, true), () -> pausedHolder(calls, false), () -> runningHolder(calls));
+                List.of(() -> pausedHolder(trial, true), () -> pausedHolder(trial, false), () -> runningHolder(trial));
         Parallel.run(cases);
         return cases.size();
     }
 
     /** The worst case: the holder renews after the breaker has read it, and then never contacts the store again. */
-    private static void pausedHolder(Calls calls, boolean breakerCloses) throws InterruptedException {
-        LockBackend holder = calls.connect();
-        LockBackend next = calls.connect();
+    private static void pausedHolder(Trial trial, boolean breakerCloses) throws InterruptedException {
+        LockBackend holder = trial.connect();
+        LockBackend next = trial.connect();
         AtomicReference<Grant> latest = new AtomicReference<>();
-        LockClient breaker = calls.client(
-                new ForwardingBackend(calls.connect()) {
+        LockClient breaker = trial.client(
+                new ForwardingBackend(trial.connect()) {
                     @Override
                     public Optional<Grant> adopt(Grant held, Claim heir) {
                         holder.renew(List.of(latest.get())).live().forEach(latest::set);
                         return super.adopt(held, heir);
                     }
                 },
-                calls.longLease());
-        Grant first = Calls.acquire(holder, calls.trial().newName(), calls.shortLease());
+                trial.longLease());
+        Grant first = Trial.acquire(holder, trial.newName(), trial.shortLease());
         latest.set(first);
-        Calls.sleepUntil(first.since() + first.lease().toNanos() / 2);
-        BooleanSupplier counting = () -> !Calls.overdue(latest.get());
+        Trial.sleepUntil(first.since() + first.lease().toNanos() / 2);
+        BooleanSupplier counting = () -> !Trial.overdue(latest.get());
         Duration freeIn = revoke(breaker, first.name(), first.claim().owner(), counting);
         if (breakerCloses) {
             breaker.close();
         }
-        Grant later = follow(calls, next, first.name(), freeIn, counting);
-        LockClient again = breakerCloses ? calls.client(calls.connect(), calls.longLease()) : breaker;
+        Grant later = follow(trial, next, first.name(), freeIn, counting);
+        LockClient again = breakerCloses ? trial.client(trial.connect(), trial.longLease()) : breaker;
         require(again.revoke(first.name(), first.claim().owner()).isEmpty(), "an owner was revoked twice");
         holder.release(first.claim());
-        require(next.release(later.claim()) || Calls.overdue(later), "revoking an earlier owner ended a later claim");
+        require(next.release(later.claim()) || Trial.overdue(later), "revoking an earlier owner ended a later claim");
     }
 
-    private static void runningHolder(Calls calls) throws InterruptedException {
-        LockBackend next = calls.connect();
-        LockClient breaker = calls.client(calls.connect(), calls.longLease());
-        Lease lease = calls.trial().hold(calls.client(calls.connect(), calls.shortLease()));
+    private static void runningHolder(Trial trial) throws InterruptedException {
+        LockBackend next = trial.connect();
+        LockClient breaker = trial.client(trial.connect(), trial.longLease());
+        Lease lease = trial.hold(trial.client(trial.connect(), trial.shortLease()));
         String owner = next.holder(lease.name()).map(Holder::owner).orElse("tck~gone");
         Duration freeIn = revoke(breaker, lease.name(), owner, lease::isHeld);
-        next.release(follow(calls, next, lease.name(), freeIn, lease::isHeld).claim());
+        next.release(follow(trial, next, lease.name(), freeIn, lease::isHeld).claim());
     }
 
     private static Duration revoke(LockClient breaker, String name, String owner, BooleanSupplier counting) {
         Optional<Duration> freeIn = breaker.revoke(name, owner);
         require(freeIn.isPresent() || !counting.getAsBoolean(), "a live claim could not be revoked");
-        return freeIn.orElseThrow(() -> Calls.unconfirmed("a revocation"));
+        return freeIn.orElseThrow(() -> Trial.unconfirmed("a revocation"));
     }
 
     /** Takes the lock as early as the store allows. */
-    private static Grant follow(Calls calls, LockBackend next, String name, Duration freeIn, BooleanSupplier counting)
+    private static Grant follow(Trial trial, LockBackend next, String name, Duration freeIn, BooleanSupplier counting)
             throws InterruptedException {
         // Twice, because the store may quarantine the claim that the breaker left.
-        long latest = calls.latestEnd(freeIn.multipliedBy(2))
-                + calls.trial().seconds(10).toNanos();
-        Grant grant = calls.acquireBy(latest, next, name, "a revoked lock did not become free");
+        long latest =
+                trial.latestEnd(freeIn.multipliedBy(2)) + trial.seconds(10).toNanos();
+        Grant grant = trial.acquireBy(latest, next, name, "a revoked lock did not become free");
         require(!counting.getAsBoolean(), "a revoked lock was granted before its holder's deadline");
         return grant;
     }

@@ -87,8 +87,7 @@ final class ScenarioRunner implements AutoCloseable {
                     .filter(Directed::has)
                     .forEach(rule -> directed.put(
                             rule,
-                            new FutureTask<>(() -> Directed.broken(
-                                    rule, store, settings.delays(), settings.prefix(), settings.alone()))));
+                            new FutureTask<>(() -> Directed.broken(rule, store, settings, clients.guarantees()))));
             beside.add(() -> directed.values().forEach(FutureTask::run));
         }
         Schedules players = settings.withProcesses() ? schedules() : null;
@@ -229,9 +228,7 @@ final class ScenarioRunner implements AutoCloseable {
     @Nullable
     String directed(Rule rule) throws Exception {
         FutureTask<@Nullable String> done = directed.get(rule);
-        return done == null
-                ? Directed.broken(rule, store, settings.delays(), settings.prefix(), settings.alone())
-                : Parallel.result(done);
+        return done == null ? Directed.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
     }
 
     /** Whether scenarios mostly wait for expiry, which leaves room to run the directed tests alongside. */

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.Calls.require;
+import static dev.mortise.lock.tck.Trial.require;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -19,17 +19,17 @@ final class SlotTrials {
 
     private SlotTrials() {}
 
-    static int oncePerSlot(Calls calls) throws Exception {
-        Parallel.run(List.of(() -> schedule(calls, false), () -> schedule(calls, true)));
+    static int oncePerSlot(Trial trial) throws Exception {
+        Parallel.run(List.of(() -> schedule(trial, false), () -> schedule(trial, true)));
         return 2 * SLOTS;
     }
 
-    private static void schedule(Calls calls, boolean lossy) throws Exception {
-        List<LockClient> clients = Stream.generate(calls::connect)
+    private static void schedule(Trial trial, boolean lossy) throws Exception {
+        List<LockClient> clients = Stream.generate(trial::connect)
                 .limit(4)
-                .map(backend -> calls.client(lossy ? new Lossy(backend) : backend, calls.longLease()))
+                .map(backend -> trial.client(lossy ? new Lossy(backend) : backend, trial.longLease()))
                 .toList();
-        String name = calls.trial().newName();
+        String name = trial.newName();
         Instant first = Instant.now().minus(Duration.ofHours(1));
         String how = lossy ? " with lost responses" : " without faults";
         int ran = 0;
@@ -44,7 +44,7 @@ final class SlotTrials {
     /** All clients try the slot at once, and one tries again when the lock is free. Returns how often it ran. */
     private static int fire(List<LockClient> clients, String name, Instant slot, boolean mayFail) throws Exception {
         AtomicInteger runs = new AtomicInteger();
-        Calls.Indexed attempt = i -> {
+        Trial.Indexed attempt = i -> {
             try {
                 boolean unused = clients.get(i).lock(name).tryRunOnce(slot, lease -> runs.incrementAndGet());
             } catch (LockStoreException e) {
@@ -53,7 +53,7 @@ final class SlotTrials {
                 }
             }
         };
-        Calls.inParallel(clients.size(), attempt);
+        Trial.inParallel(clients.size(), attempt);
         attempt.run(Math.floorMod(slot.getEpochSecond(), clients.size()));
         return runs.get();
     }

@@ -3,22 +3,31 @@ package dev.mortise.lock.tck;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Deque;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.IntStream;
 
 /**
- * The clients, names and time limits for one test of chapter 8 or 9. A broken rule is an {@link AssertionError}.
+ * The fixture for the dedicated test of one rule: clients, lock names, time limits and common calls. A test reports a
+ * broken rule by throwing {@link AssertionError}. Thread-safe.
  */
 final class Trial implements AutoCloseable {
     /** The test setup lacks something that the rule needs. */
@@ -29,6 +38,12 @@ final class Trial implements AutoCloseable {
             super(reason);
         }
     }
+
+    interface Indexed {
+        void run(int index) throws Exception;
+    }
+
+    private static final int THREADS = 4;
 
     private final Deque<AutoCloseable> resources = new ConcurrentLinkedDeque<>();
     private final Store store;
@@ -43,6 +58,14 @@ final class Trial implements AutoCloseable {
 
     Store store() {
         return store;
+    }
+
+    Settings settings() {
+        return settings;
+    }
+
+    Guarantees guarantees() {
+        return guarantees;
     }
 
     Faults faults() throws Untestable {
@@ -116,6 +139,122 @@ final class Trial implements AutoCloseable {
                     what + " failed: "
                             + (e.getCause() instanceof LockStoreException known ? known.getMessage() : e.getCause()),
                     e);
+        }
+    }
+
+    /** A backend that closes with the trial. */
+    LockBackend connect() {
+        LockBackend backend = store.connect();
+        closeLater(backend);
+        return backend;
+    }
+
+    /** A client that closes with the trial. */
+    LockClient client(LockBackend backend, Duration lease) {
+        Duration quarter = lease.dividedBy(4);
+        Duration timeout = seconds(5);
+        LockClient client = LockClient.builder(backend)
+                .lease(lease)
+                .callTimeout(quarter.compareTo(timeout) < 0 ? quarter : timeout)
+                .label("tck")
+                .build();
+        closeLater(client);
+        return client;
+    }
+
+    /** A lease whose end a trial can wait for. */
+    Duration shortLease() {
+        return settings.delays().shortLease(guarantees, 4);
+    }
+
+    Duration longLease() {
+        return settings.delays().longLease(guarantees);
+    }
+
+    /** A claim with a new owner. */
+    Claim claim(String name) {
+        return claim(name, longLease());
+    }
+
+    static Claim claim(String name, Duration lease) {
+        return Claim.of(name, "tck~" + UUID.randomUUID(), lease);
+    }
+
+    static Optional<Grant> tryAcquire(LockBackend backend, String name, Duration lease) throws InterruptedException {
+        return backend.acquire(claim(name, lease), Duration.ZERO).grant();
+    }
+
+    static Grant acquire(LockBackend backend, String name, Duration lease) throws InterruptedException {
+        return tryAcquire(backend, name, lease)
+                .orElseThrow(() -> new AssertionError("the free lock " + Names.show(name) + " was not granted"));
+    }
+
+    static Grant acquire(LockBackend backend, Claim claim) throws InterruptedException {
+        return backend.acquire(claim, Duration.ZERO)
+                .grant()
+                .orElseThrow(() -> new AssertionError("a free lock was not granted: " + claim));
+    }
+
+    /** Polls until the lock is granted; fails if a request sent after {@code latest} is refused. */
+    Grant acquireBy(long latest, LockBackend backend, String name, String failure) throws InterruptedException {
+        while (true) {
+            long sent = System.nanoTime();
+            Optional<Grant> grant = tryAcquire(backend, name, longLease());
+            if (grant.isPresent()) {
+                return grant.get();
+            }
+            require(sent - latest < 0, failure);
+            pause(0.05);
+        }
+    }
+
+    /** The latest end of a lease that began before now, by the declaration and with some slack. */
+    long latestEnd(Duration lease) {
+        long freed = guarantees.freedWithin(lease).toNanos();
+        return System.nanoTime()
+                + freed
+                + Event.margin(freed)
+                + settings.delays().shortLease().toNanos();
+    }
+
+    /** Whether the holder's deadline has passed. */
+    static boolean overdue(Grant grant) {
+        long lease = grant.lease().toNanos();
+        return System.nanoTime() - grant.since() >= lease - Event.margin(lease);
+    }
+
+    static void sleepUntil(long nanoTime) throws InterruptedException {
+        TimeUnit.NANOSECONDS.sleep(nanoTime - System.nanoTime());
+    }
+
+    /** Runs the call on a new thread. */
+    static <T> FutureTask<T> start(Callable<T> call) {
+        FutureTask<T> task = new FutureTask<>(call);
+        Threads.start("lock-tck", task);
+        return task;
+    }
+
+    /** Runs the indexes from zero on up to four threads. */
+    static void inParallel(int count, Indexed task) throws Exception {
+        List<Parallel.Task> threads = IntStream.range(0, Math.min(count, THREADS))
+                .<Parallel.Task>mapToObj(first -> () -> {
+                    for (int i = first; i < count; i += THREADS) {
+                        task.run(i);
+                    }
+                })
+                .toList();
+        Parallel.run(threads);
+    }
+
+    /** A step that a slow machine can spoil. The rule is run once more, as after a timeout. */
+    static LockStoreException unconfirmed(String step) {
+        return LockStoreException.transientFailure(
+                "the store", step + " was not confirmed within the lease", "raise mortise.tck.scale", true, null);
+    }
+
+    static void require(boolean condition, String failure) {
+        if (!condition) {
+            throw new AssertionError(failure);
         }
     }
 

@@ -1,7 +1,11 @@
 package dev.mortise.lock.tck;
 
+import static dev.mortise.lock.tck.Trial.acquire;
+import static dev.mortise.lock.tck.Trial.overdue;
+import static dev.mortise.lock.tck.Trial.require;
+import static dev.mortise.lock.tck.Trial.start;
+
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -11,6 +15,7 @@ import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.History.Finding;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.LinkedHashSet;
@@ -44,12 +49,11 @@ final class Unanswered {
             Rule.R7_13, Unanswered::chain,
             Rule.R7_14, Unanswered::heirs));
 
-    private final Store store;
+    private final Trial trial;
     private final Guarantees guarantees;
     private final Delays delays;
     private final String prefix;
     private final Recorder recorder = new Recorder();
-    private final List<LockBackend> open = new ArrayList<>();
     private final Recorder.Client one;
     private final Recorder.Client two;
     private final Recorder.Client three;
@@ -69,22 +73,14 @@ final class Unanswered {
      */
     record Tried(@Nullable String seen, int tries, History history) {}
 
-    private static final class Broken extends Exception {
-        private static final long serialVersionUID = 1;
-
-        Broken(String what) {
-            super(what);
-        }
-    }
-
-    private Unanswered(Store store, Guarantees guarantees, Delays delays, String prefix) {
-        this.store = store;
-        this.guarantees = guarantees;
-        this.delays = delays;
-        this.prefix = prefix + UUID.randomUUID().toString().substring(0, 6) + "-";
-        one = connect(0);
-        two = connect(1);
-        three = connect(2);
+    private Unanswered(Trial trial) {
+        this.trial = trial;
+        guarantees = trial.guarantees();
+        delays = trial.settings().delays();
+        prefix = trial.settings().prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
+        one = recorder.of(trial.connect(), 0);
+        two = recorder.of(trial.connect(), 1);
+        three = recorder.of(trial.connect(), 2);
     }
 
     static boolean has(Rule rule) {
@@ -104,42 +100,36 @@ final class Unanswered {
                 : "no response was dropped in " + TRIES + " tries of Faults.loseReply()";
     }
 
-    static Tried test(Rule rule, Store store, Guarantees guarantees, Delays delays, String prefix) throws Exception {
+    static Tried test(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
         Test test = TESTS.get(rule);
         boolean faults = rule != Rule.R7_14;
         if (test == null || (faults && store.faults().isEmpty())) {
             return new Tried(null, 0, new History());
         }
         // A busy machine may leave a call of a store that is well without an answer, once.
-        Tried tried = test(test, new Unanswered(store, guarantees, delays, prefix), true);
-        return tried == null
-                ? Objects.requireNonNull(test(test, new Unanswered(store, guarantees, delays, prefix), false))
-                : tried;
+        Tried tried = run(test, new Trial(store, settings, guarantees), true);
+        return tried == null ? Objects.requireNonNull(run(test, new Trial(store, settings, guarantees), false)) : tried;
     }
 
-    /** Null if a call had no answer that should have had one, and it is to be tried again. */
-    private static @Nullable Tried test(Test test, Unanswered kit, boolean again) throws Exception {
-        @Nullable String seen = null;
-        try {
-            test.run(kit);
-        } catch (Broken e) {
-            seen = e.getMessage();
-        } catch (LockStoreException e) {
-            if (again) {
-                return null;
+    /** Runs the test and closes the trial. Returns null if a call failed unexpectedly and {@code mayRetry} is set. */
+    private static @Nullable Tried run(Test test, Trial trial, boolean mayRetry) throws Exception {
+        try (trial) {
+            Unanswered rules = new Unanswered(trial);
+            @Nullable String seen = null;
+            try {
+                test.run(rules);
+            } catch (AssertionError e) {
+                seen = String.valueOf(e.getMessage());
+            } catch (LockStoreException e) {
+                if (mayRetry) {
+                    return null;
+                }
+                seen = "a call to a healthy store failed: " + e;
+            } finally {
+                trial.store().faults().ifPresent(Faults::heal);
             }
-            seen = "a call to a healthy store failed: " + e;
-        } finally {
-            kit.store.faults().ifPresent(Faults::heal);
-            kit.open.forEach(LockBackend::close);
+            return new Tried(seen, rules.tries, rules.recorder.history);
         }
-        return new Tried(seen, kit.tries, kit.recorder.history);
-    }
-
-    private Recorder.Client connect(int number) {
-        LockBackend client = store.connect();
-        open.add(client);
-        return recorder.of(client, number);
     }
 
     // ----------------------------------------------------------------------------------------------------- answers
@@ -150,7 +140,7 @@ final class Unanswered {
             return;
         }
         Recorder.Client client = impatient();
-        Claim claim = claim("a", longLease());
+        Claim claim = claim("a");
         if (losesAll(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
             tries++;
             untilAcknowledged(client, claim);
@@ -162,7 +152,7 @@ final class Unanswered {
 
     private void renewal() throws Exception {
         for (int i = 0; i < TRIES && tries < 2; i++) {
-            Grant held = granted(one, claim("a" + i, longLease()));
+            Grant held = acquire(one, claim("a" + i));
             Renewal[] answer = {Renewal.of(List.of(), List.of())};
             Lost lost = loses(() -> answer[0] = one.renew(List.of(held)));
             require(
@@ -177,7 +167,7 @@ final class Unanswered {
                 for (Grant live : again.live()) {
                     require(live.token() == held.token(), "a retried renewal returned a different token");
                 }
-                Attempt attempt = two.acquire(claim("a" + i, longLease()), Duration.ZERO);
+                Attempt attempt = two.acquire(claim("a" + i), Duration.ZERO);
                 boolean over = overdue(held);
                 attempt.grant().ifPresent(grant -> two.release(grant.claim()));
                 require(
@@ -190,19 +180,19 @@ final class Unanswered {
 
     private void release() throws Exception {
         for (int i = 0; i < TRIES && tries < 2; i++) {
-            Claim claim = claim("a" + i, longLease());
-            granted(one, claim);
+            Claim claim = claim("a" + i);
+            acquire(one, claim);
             Lost lost = loses(() -> one.release(claim));
             if (!lost.befell()) {
                 continue;
             }
             tries++;
-            Claim next = claim("a" + i, longLease());
+            Claim next = claim("a" + i);
             Attempt attempt = two.acquire(next, Duration.ZERO);
             if (attempt.grant().isEmpty() && lost.failure() != null) {
                 // It may not have been carried out, whatever the Store's Faults say.
                 untilAcknowledged(one, claim);
-                next = claim("a" + i, longLease());
+                next = claim("a" + i);
                 attempt = two.acquire(next, Duration.ZERO);
             }
             require(attempt.grant().isPresent(), "the lock is not free after a retried release");
@@ -220,8 +210,8 @@ final class Unanswered {
 
     private void adoption() throws Exception {
         for (int i = 0; i < TRIES && tries < 2; i++) {
-            Grant held = granted(one, claim("a" + i, longLease()));
-            Claim heir = claim("a" + i, longLease());
+            Grant held = acquire(one, claim("a" + i));
+            Claim heir = claim("a" + i);
             if (!loses(() -> two.adopt(held, heir)).befell()) {
                 two.release(heir);
                 continue;
@@ -246,7 +236,7 @@ final class Unanswered {
                     "the former owner's renewal was reported as live after the adoption");
             require(!one.release(held.claim()), "the former owner's release returned true after the adoption");
             require(
-                    three.adopt(held, claim("a" + i, longLease())).isEmpty(),
+                    three.adopt(held, claim("a" + i)).isEmpty(),
                     "a second heir adopted a claim that the first had adopted with a lost response");
             require(two.release(heir) || overdue(got), "the heir's release of its live claim returned false");
         }
@@ -257,7 +247,7 @@ final class Unanswered {
         Recorder.Client client = one;
         for (int i = 0; i < TRIES && tries < 3; i++) {
             String name = "a" + i;
-            Claim claim = claim(name, longLease());
+            Claim claim = claim(name);
             Recorder.Client asked = client;
             Lost acquire = asksAgain
                     ? losesAll(() -> asked.acquire(claim, Duration.ZERO))
@@ -289,9 +279,9 @@ final class Unanswered {
         Claim last = before;
         while (true) {
             untilAcknowledged(client, last);
-            last = claim(before.name().substring(prefix.length()), longLease());
+            last = claim(before.name().substring(prefix.length()));
             try {
-                granted(client, last);
+                acquire(client, last);
                 return last;
             } catch (LockStoreException e) {
                 // Its connection broke, and it is told so only now.
@@ -304,11 +294,11 @@ final class Unanswered {
 
     /** Connected, and with whatever it keeps for its next claims. */
     private Recorder.Client impatient() throws Exception {
-        LockBackend client = store.connect(delays.shortLease().multipliedBy(3));
-        open.add(client);
-        Recorder.Client recorded = recorder.of(client, open.size());
-        Claim first = claim("first", longLease());
-        granted(recorded, first);
+        LockBackend client = trial.store().connect(delays.shortLease().multipliedBy(3));
+        trial.closeLater(client);
+        Recorder.Client recorded = recorder.of(client, 4);
+        Claim first = claim("first");
+        acquire(recorded, first);
         untilAcknowledged(recorded, first);
         return recorded;
     }
@@ -317,7 +307,7 @@ final class Unanswered {
     private boolean free(String name) throws Exception {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
-            Claim other = claim(name, longLease());
+            Claim other = claim(name);
             try {
                 Attempt attempt = two.acquire(other, Duration.ZERO);
                 if (attempt.grant().isPresent()) {
@@ -334,7 +324,7 @@ final class Unanswered {
         }
     }
 
-    private void says(boolean effect, LockStoreException lost, String what) throws Broken {
+    private void says(boolean effect, LockStoreException lost, String what) {
         if (effect) {
             tries++;
             require(
@@ -357,7 +347,7 @@ final class Unanswered {
 
         for (boolean reversed : new boolean[] {false, true}) {
             String name = reversed ? "c" : "b";
-            List<Claim> all = chain(name, List.of(longLease(), longLease(), longLease()));
+            List<Claim> all = chain(name, Collections.nCopies(3, trial.longLease()));
             for (int i = 0; i < all.size(); i++) {
                 Claim claim = all.get(reversed ? all.size() - 1 - i : i);
                 untilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
@@ -384,7 +374,7 @@ final class Unanswered {
     // -------------------------------------------------------------------------------------------------- resending
 
     private void resending() throws Exception {
-        Faults faults = store.faults().orElseThrow();
+        Faults faults = trial.faults();
         if (!faults.possible().contains(Fault.CONNECTIONS_BROKEN)) {
             return;
         }
@@ -401,7 +391,7 @@ final class Unanswered {
             Optional<Attempt> answer = answer(call);
             tries++;
             if (answer.isPresent() && answer.get().grant().isEmpty()) {
-                throw new Broken(
+                throw new AssertionError(
                         "an acquire was refused after its connections broke, although no other owner had requested"
                                 + " the lock: the resent request conflicted with its own first attempt");
             }
@@ -426,7 +416,7 @@ final class Unanswered {
         Set<Rule> told = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
         for (Finding finding : verdict.findings()) {
             if (told.contains(finding.rule())) {
-                throw new Broken("after the connections broke during an acquire: " + finding.what());
+                throw new AssertionError("after the connections broke during an acquire: " + finding.what());
             }
         }
     }
@@ -437,8 +427,7 @@ final class Unanswered {
         if (again) {
             answer(start(() -> one.acquire(claim, Duration.ZERO)));
         } else {
-            long lease = grant.lease().toNanos();
-            while (grant.since() + lease - Event.margin(lease) - System.nanoTime() > 0) {
+            while (!overdue(grant)) {
                 Claim other = claim(name, claim.lease());
                 Optional<Attempt> answer = answer(start(() -> two.acquire(other, Duration.ZERO)));
                 untilAcknowledged(two, other);
@@ -456,18 +445,18 @@ final class Unanswered {
     private void heirs() throws Exception {
         for (int i = 0; i < 3; i++) {
             String name = "a" + i;
-            Grant held = granted(one, claim(name, longLease()));
+            Grant held = acquire(one, claim(name));
             List<FutureTask<Attempt>> waiting = new ArrayList<>();
             List<Claim> waiters = new ArrayList<>();
             for (Recorder.Client client : List.of(one, two)) {
-                Claim waits = claim(name, longLease());
+                Claim waits = claim(name);
                 waiters.add(waits);
                 waiting.add(start(() -> client.acquire(waits, delays.longest())));
             }
             TimeUnit.NANOSECONDS.sleep(delays.shortLease().toNanos() / 3);
             CyclicBarrier start = new CyclicBarrier(2);
-            Claim first = claim(name, longLease());
-            Claim second = claim(name, longLease());
+            Claim first = claim(name);
+            Claim second = claim(name);
             FutureTask<Optional<Grant>> a = start(() -> {
                 start.await();
                 return two.adopt(held, first);
@@ -538,7 +527,7 @@ final class Unanswered {
     private record Lost(boolean befell, @Nullable LockStoreException failure) {}
 
     private Lost loses(Callable<?> call) throws Exception {
-        Faults faults = store.faults().orElseThrow();
+        Faults faults = trial.faults();
         BooleanSupplier befell = faults.loseReply();
         try {
             call.call();
@@ -550,13 +539,13 @@ final class Unanswered {
         }
     }
 
-    private boolean canLoseAll() {
-        return store.faults().orElseThrow().possible().contains(Fault.REPLIES_LOST);
+    private boolean canLoseAll() throws Trial.Untestable {
+        return trial.faults().possible().contains(Fault.REPLIES_LOST);
     }
 
     /** Loses the answers to all that it asks. */
     private Lost losesAll(Callable<?> call) throws Exception {
-        AutoCloseable end = store.faults().orElseThrow().begin(Fault.REPLIES_LOST);
+        AutoCloseable end = trial.faults().begin(Fault.REPLIES_LOST);
         try {
             call.call();
             return new Lost(true, null);
@@ -584,7 +573,7 @@ final class Unanswered {
         }
     }
 
-    private void untilAcknowledged(Recorder.Client client, Claim claim) throws Broken, InterruptedException {
+    private void untilAcknowledged(Recorder.Client client, Claim claim) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
             try {
@@ -604,43 +593,20 @@ final class Unanswered {
         try {
             return Optional.of(call.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS));
         } catch (TimeoutException e) {
-            throw new Broken("an acquire with zero patience did not return within " + delays.longest());
+            throw new AssertionError("an acquire with zero patience did not return within " + delays.longest());
         } catch (ExecutionException e) {
             if (e.getCause() instanceof LockStoreException) {
                 return Optional.empty();
             }
-            throw new Broken("acquire threw " + e.getCause());
+            throw new AssertionError("acquire threw " + e.getCause());
         }
     }
 
-    private static <T> FutureTask<T> start(Callable<T> call) {
-        FutureTask<T> task = new FutureTask<>(call);
-        Threads.start("lock-tck", task);
-        return task;
-    }
-
-    private static void require(boolean holds, String what) throws Broken {
-        if (!holds) {
-            throw new Broken(what);
-        }
-    }
-
-    private static boolean overdue(Grant grant) {
-        long lease = grant.lease().toNanos();
-        return System.nanoTime() - (grant.since() + lease - Event.margin(lease)) >= 0;
-    }
-
-    private static Grant granted(LockBackend client, Claim claim) throws Exception {
-        return client.acquire(claim, Duration.ZERO)
-                .grant()
-                .orElseThrow(() -> new Broken("a free lock was not granted: " + claim));
-    }
-
-    private Duration longLease() {
-        return delays.longLease(guarantees);
+    private Claim claim(String name) {
+        return trial.claim(prefix + name);
     }
 
     private Claim claim(String name, Duration lease) {
-        return Claim.of(prefix + name, "tck~" + UUID.randomUUID(), lease);
+        return Trial.claim(prefix + name, lease);
     }
 }

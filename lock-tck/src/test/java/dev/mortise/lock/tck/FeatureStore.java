@@ -117,7 +117,7 @@ final class FeatureStore implements Store, Faults {
                 throw failure("no session is free");
             }
             Grant ticket = tickets.get(claim.name());
-            if (wrong == Wrong.DETACHED_BLOCKS_WAITERS && ticket != null && !Calls.overdue(ticket)) {
+            if (wrong == Wrong.DETACHED_BLOCKS_WAITERS && ticket != null && !Trial.overdue(ticket)) {
                 return Attempt.held(Duration.ofMillis(10));
             }
             Attempt attempt = locks.acquire(claim, patience);
@@ -149,7 +149,7 @@ final class FeatureStore implements Store, Faults {
             Optional<Grant> grant = locks.adopt(held, heir);
             grant.ifPresent(adopted::add);
             if (wrong == Wrong.ADOPT_NEVER_SHORTENS && grant.isPresent()) {
-                locks.adopt(grant.get(), Calls.claim(heir.name(), held.lease()));
+                locks.adopt(grant.get(), Trial.claim(heir.name(), held.lease()));
             }
             return grant;
         }
@@ -173,7 +173,7 @@ final class FeatureStore implements Store, Faults {
                 return answer;
             }
             if (wrong == Wrong.RESENDS_AS_ANOTHER_OWNER) {
-                return compareAndSet(Calls.claim(by.name(), by.lease()), from, to);
+                return compareAndSet(Trial.claim(by.name(), by.lease()), from, to);
             }
             if (wrong == Wrong.LOST_ADVANCE_SUCCEEDS) {
                 return OptionalLong.empty();
@@ -185,7 +185,7 @@ final class FeatureStore implements Store, Faults {
             if (wrong == null) {
                 return marks.advance(by, from, to);
             }
-            long mark = marks.advance(Calls.claim(by.name(), by.lease()), -1, 1).orElseThrow();
+            long mark = marks.advance(Trial.claim(by.name(), by.lease()), -1, 1).orElseThrow();
             return switch (wrong) {
                 case MARKS_COMPARED_AS_TEXT ->
                     marks.advance(by, String.valueOf(mark).compareTo(String.valueOf(from)) <= 0 ? mark : -1, to);
