@@ -16,8 +16,8 @@ import java.util.function.Predicate;
 final class CheckContext {
     final List<Event> events;
     final LongUnaryOperator freedWithin;
-    final Map<Integer, Life> lives = new LinkedHashMap<>();
-    final Map<String, List<Life>> byName = new LinkedHashMap<>();
+    final Map<Integer, ClaimState> lives = new LinkedHashMap<>();
+    final Map<String, List<ClaimState>> byName = new LinkedHashMap<>();
     final List<Event> holds;
     final List<Event> faults;
 
@@ -45,7 +45,7 @@ final class CheckContext {
         }
     }
 
-    static Predicate<Event> on(Life life, Op... ops) {
+    static Predicate<Event> on(ClaimState life, Op... ops) {
         return e -> e.name().equals(life.first.name()) && List.of(ops).contains(e.op());
     }
 
@@ -71,18 +71,18 @@ final class CheckContext {
     }
 
     /** Whether it can have been live when the call was made, and not when it was carried out. */
-    boolean endedMeanwhile(Life life, Event e) {
+    boolean endedMeanwhile(ClaimState life, Event e) {
         return life.possibleEnd >= e.invoked() && life.possibleEnd < carriedOut(e);
     }
 
     /** It shows only where the request came before the end, and was carried out after it. */
-    void triedToWait(Life life, Event e) {
+    void triedToWait(ClaimState life, Event e) {
         if (e.invoked() < life.claimEnd && e.outcome() != Outcome.UNKNOWN) {
             tried(Rule.R3_8);
         }
     }
 
-    String whileItWaited(Life life, Event e) {
+    String whileItWaited(ClaimState life, Event e) {
         return "at least " + ms(carriedOut(e) - life.possibleEnd)
                 + " after the latest expiry of its lease, which passed while the request waited in the store";
     }

@@ -2,9 +2,9 @@ package dev.mortise.lock.tck;
 
 import static dev.mortise.lock.tck.CheckContext.ms;
 
+import dev.mortise.lock.tck.ClaimState.End;
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.Event.Outcome;
-import dev.mortise.lock.tck.Life.End;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
@@ -52,7 +52,7 @@ final class ClaimChecks {
                 case ADOPT -> adopted(e);
                 case EVICT -> evicted(e);
                 case LOST -> {
-                    Life life = context.lives.get(e.attempt());
+                    ClaimState life = context.lives.get(e.attempt());
                     if (life != null) {
                         life.claimEnd = Math.min(life.claimEnd, e.invoked());
                     }
@@ -87,7 +87,7 @@ final class ClaimChecks {
     }
 
     private void acquired(Event e) {
-        Life life = new Life(e);
+        ClaimState life = new ClaimState(e);
         context.lives.put(e.attempt(), life);
         context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(life);
         switch (e.outcome()) {
@@ -104,7 +104,7 @@ final class ClaimChecks {
         }
     }
 
-    private void grant(Life life, Event e) {
+    private void grant(ClaimState life, Event e) {
         life.granted = true;
         life.answered = e.returned();
         if (life.unanswered) {
@@ -136,7 +136,7 @@ final class ClaimChecks {
         }
     }
 
-    private void extend(Life life, Event e) {
+    private void extend(ClaimState life, Event e) {
         life.possibleEnd = Math.max(life.possibleEnd, freed(e));
         if (e.returned() < life.claimEnd) {
             life.claimEnd = Math.max(life.claimEnd, e.deadline());
@@ -146,7 +146,7 @@ final class ClaimChecks {
     }
 
     private void again(Event e) {
-        Life life = context.lives.get(e.attempt());
+        ClaimState life = context.lives.get(e.attempt());
         if (life == null && e.outcome() == Outcome.DONE) {
             acquired(e); // The attempt had ended, and what it asked for again is another claim.
             return;
@@ -191,7 +191,7 @@ final class ClaimChecks {
     }
 
     private void renewed(Event e) {
-        Life life = context.lives.get(e.attempt());
+        ClaimState life = context.lives.get(e.attempt());
         if (life == null || !life.granted) {
             return;
         }
@@ -228,10 +228,10 @@ final class ClaimChecks {
     }
 
     /** The renewal of a claim that was over before it was sent. */
-    private void late(Life life, Event e) {
+    private void late(ClaimState life, Event e) {
         Predicate<Event> lostRetry =
                 other -> other.op() == Op.AGAIN && other.attempt() == e.attempt() && other.outcome() == Outcome.UNKNOWN;
-        for (Life later : context.byName.getOrDefault(e.name(), List.of())) {
+        for (ClaimState later : context.byName.getOrDefault(e.name(), List.of())) {
             if (later != life
                     && later.granted
                     && later.first.op() == Op.ACQUIRE
@@ -261,7 +261,7 @@ final class ClaimChecks {
         }
     }
 
-    private void lateAnswer(Rule rule, Life life, Event e, String when) {
+    private void lateAnswer(Rule rule, ClaimState life, Event e, String when) {
         context.tried(rule);
         if (e.outcome() == Outcome.DONE) {
             context.find(rule, "a renewal of " + life + " was reported as live " + when);
@@ -269,7 +269,7 @@ final class ClaimChecks {
     }
 
     private void released(Event e) {
-        Life life = context.lives.get(e.attempt());
+        ClaimState life = context.lives.get(e.attempt());
         if (life == null) {
             return;
         }
@@ -312,7 +312,7 @@ final class ClaimChecks {
     }
 
     private void evicted(Event e) {
-        for (Life life : context.byName.getOrDefault(e.name(), List.of())) {
+        for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
             if (life.first.returned() <= e.invoked()) {
                 if (life.possibleEnd > e.invoked()) {
                     life.endsBy(End.EVICTED, e.invoked(), e.returned());
@@ -324,8 +324,8 @@ final class ClaimChecks {
     }
 
     private void adopted(Event e) {
-        Life former = context.lives.get(e.other());
-        Life known = context.lives.get(e.attempt());
+        ClaimState former = context.lives.get(e.other());
+        ClaimState known = context.lives.get(e.attempt());
         if (former == null) {
             return;
         }
@@ -338,7 +338,7 @@ final class ClaimChecks {
         Event earliest = known != null && known.end == End.UNKNOWN ? known.first : e;
         boolean over = former.over <= earliest.invoked() || former.possibleEnd < earliest.invoked();
         boolean endedMeanwhile = !over && context.endedMeanwhile(former, earliest);
-        Life heir = known != null ? known : new Life(e);
+        ClaimState heir = known != null ? known : new ClaimState(e);
         if (known == null) {
             context.lives.put(e.attempt(), heir);
             context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
@@ -384,7 +384,7 @@ final class ClaimChecks {
         }
     }
 
-    private void adoptedAgain(Life heir, Event e) {
+    private void adoptedAgain(ClaimState heir, Event e) {
         boolean live = heir.over == Long.MAX_VALUE && e.returned() < heir.claimEnd;
         if (live) {
             context.tried(Rule.R7_2);

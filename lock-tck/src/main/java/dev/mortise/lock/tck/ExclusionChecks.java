@@ -17,13 +17,13 @@ final class ExclusionChecks {
         this.context = context;
     }
 
-    void check(List<Life> all) {
-        List<Life> held = all.stream()
-                .filter(Life::counted)
-                .sorted(Comparator.comparingLong((Life l) -> l.claimStart))
+    void check(List<ClaimState> all) {
+        List<ClaimState> held = all.stream()
+                .filter(ClaimState::counted)
+                .sorted(Comparator.comparingLong((ClaimState l) -> l.claimStart))
                 .toList();
-        Life last = null;
-        for (Life life : held) {
+        ClaimState last = null;
+        for (ClaimState life : held) {
             if (last != null) {
                 context.tried(Rule.R1_1, Rule.R5_3);
                 if (life.claimStart < last.claimEnd) {
@@ -48,12 +48,12 @@ final class ExclusionChecks {
     }
 
     /** A live claim was found to be gone. What was done to it tells which rule that breaks. */
-    void early(Life life, Event seen, String what) {
+    void early(ClaimState life, Event seen, String what) {
         if (!context.faults.isEmpty()) {
             return; // It may have been the fault. Whoever is told so counts on nothing any more.
         }
-        List<Life> all = context.byName.getOrDefault(life.first.name(), List.of());
-        for (Life other : all) {
+        List<ClaimState> all = context.byName.getOrDefault(life.first.name(), List.of());
+        for (ClaimState other : all) {
             if (other != life
                     && other.granted
                     && other.first.returned() >= life.claimStart
@@ -64,7 +64,7 @@ final class ExclusionChecks {
         context.find(cause(life, seen.invoked(), seen.batch() > 1), what);
     }
 
-    private Rule cause(Life life, long at, boolean inBatch) {
+    private Rule cause(ClaimState life, long at, boolean inBatch) {
         long from = life.claimStart;
         int self = life.first.attempt();
         Predicate<Event> done = e -> e.returned() <= at;
@@ -92,8 +92,8 @@ final class ExclusionChecks {
     }
 
     /** Whether its client had another claim when it was granted. */
-    boolean hasOlder(Life life) {
-        for (Life other : context.lives.values()) {
+    boolean hasOlder(ClaimState life) {
+        for (ClaimState other : context.lives.values()) {
             if (other != life
                     && other.granted
                     && other.first.client() == life.first.client()

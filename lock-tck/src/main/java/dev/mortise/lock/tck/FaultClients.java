@@ -22,7 +22,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The clients of one {@link Ordeal} and their recorded calls. A failed call is recorded and does not throw. Lock names are
+ * The clients of one {@link FaultRun} and their recorded calls. A failed call is recorded and does not throw. Lock names are
  * given without the run's prefix.
  */
 final class FaultClients {

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck;
 
-/** The locks of an {@link Ordeal}, by role. The values are single letters because timelines print them. */
+/** The locks of a {@link FaultRun}, by role. The values are single letters because timelines print them. */
 final class FaultLocks {
     /** Held throughout the fault, while other clients try to acquire it. */
     static final String HELD = "a";

@@ -69,7 +69,7 @@ final class FaultRules {
     static Predicate<String> forgets(Guarantees g) {
         return name -> {
             for (Fault fault : Fault.values()) {
-                if (Ordeal.name(fault).equals(name)) {
+                if (FaultRun.name(fault).equals(name)) {
                     return !g.exclusionSurvives().contains(fault.event());
                 }
             }
@@ -220,7 +220,7 @@ final class FaultRules {
     // --------------------------------------------------------------------------------------------------- the faults
 
     private void play(@Nullable Fault fault) throws Exception {
-        String name = Ordeal.name(fault);
+        String name = FaultRun.name(fault);
         progress.print("  " + name);
         if (fault != null) {
             findings.addFault(fault);
@@ -250,7 +250,7 @@ final class FaultRules {
                     lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
                     guarantees.quarantines(),
                     forgets(guarantees),
-                    Ordeal.grace(settings.delays()));
+                    FaultRun.grace(settings.delays()));
             count(verdict, befell);
             for (Finding finding : verdict.findings()) {
                 Rule rule = FaultTable.underOneFault(finding.rule(), befell, guarantees);
@@ -281,7 +281,7 @@ final class FaultRules {
     }
 
     private History playWithMarks(@Nullable Fault fault, String prefix) throws Exception {
-        Ordeal ordeal = new Ordeal(store, guarantees, settings.delays(), fault, prefix);
+        FaultRun ordeal = new FaultRun(store, guarantees, settings.delays(), fault, prefix);
         if (!settings.asked().contains(Rule.R9_6) || !MarkWatch.applies(guarantees, fault)) {
             return ordeal.play();
         }
@@ -291,7 +291,7 @@ final class FaultRules {
             String seen = marks.verify();
             tries.merge(Rule.R9_6, marks.tries(), Integer::sum);
             if (seen != null) {
-                String name = Ordeal.name(fault);
+                String name = FaultRun.name(fault);
                 take(name, new Finding(Rule.R9_6, name + ": " + seen), new History());
             }
             return history;

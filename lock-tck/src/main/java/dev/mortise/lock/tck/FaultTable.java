@@ -22,7 +22,7 @@ final class FaultTable {
 
     private enum Where {
         EVERYWHERE,
-        /** Only in an {@link Ordeal}, which injects one fault, sees each SPI call, and allows time for recovery. */
+        /** Only in a {@link FaultRun}, which injects one fault, sees each SPI call, and allows time for recovery. */
         ONE_FAULT
     }
 
@@ -49,7 +49,7 @@ final class FaultTable {
         return new Row(reportedAs, needs, where, Set.of(rules));
     }
 
-    /** The rule to report for a violation in an {@link Ordeal}, or null if the violation is allowed. */
+    /** The rule to report for a violation in a {@link FaultRun}, or null if the violation is allowed. */
     static @Nullable Rule underOneFault(Rule broken, Set<StoreEvent> events, Guarantees declared) {
         Row row = applicable(broken, events, declared);
         return row == null ? null : row.reportedAs;

@@ -5,7 +5,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The threads of one {@link Ordeal}. A call that throws unexpectedly or hangs breaks rule 6.5. */
+/** The threads of one {@link FaultRun}. A call that throws unexpectedly or hangs breaks rule 6.5. */
 final class FaultThreads {
     private final FaultClients clients;
     private final Delays delays;
@@ -22,7 +22,7 @@ final class FaultThreads {
     }
 
     Thread start(Work work) {
-        Thread thread = Threads.start("lock-tck-ordeal", () -> {
+        Thread thread = Threads.start("lock-tck-fault-run", () -> {
             try {
                 work.run();
             } catch (InterruptedException e) {

@@ -8,7 +8,7 @@ import dev.mortise.lock.tck.FaultClients.Try;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
-/** The loops that run in the background of an {@link Ordeal}, each on its own thread. */
+/** The loops that run in the background of a {@link FaultRun}, each on its own thread. */
 final class FaultWorkloads {
     /** Claims granted one after the other while the fault begins. More takes longer to look at. */
     private static final int STREAM_LENGTH = 40;

@@ -109,14 +109,14 @@ final class Kit implements AutoCloseable {
         if (FeatureRules.has(rule)) {
             return FeatureRules.judge(rule, store, settings, guarantees());
         }
-        if (Unanswered.has(rule) && !isTriedByScenarios(rule)) {
+        if (LostResponseRules.has(rule) && !isTriedByScenarios(rule)) {
             return judgeUnanswered(rule);
         }
         int tried = 0;
         if (runner.waitsMostly()) {
             runner.playAll();
         }
-        if (Directed.has(rule)) {
+        if (BasicRules.has(rule)) {
             tried++;
             String seen = runner.directed(rule);
             if (seen != null) {
@@ -156,16 +156,16 @@ final class Kit implements AutoCloseable {
     }
 
     private RuleResult judgeUnanswered(Rule rule) throws Exception {
-        Unanswered.Tried tried = Unanswered.test(rule, store, settings, guarantees());
+        LostResponseRules.Tried tried = LostResponseRules.test(rule, store, settings, guarantees());
         if (tried.seen() != null) {
-            Scenario scenario = new Scenario("a dedicated test; see Unanswered.java", List.of());
+            Scenario scenario = new Scenario("a dedicated test; see LostResponseRules.java", List.of());
             Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
             return failed(
                     new Failure(scenario, lease, new Finding(rule, tried.seen()), tried.history(), false),
                     tried.tries());
         }
         return tried.tries() == 0
-                ? RuleResult.skipped(rule, Unanswered.unseen(rule, store))
+                ? RuleResult.skipped(rule, LostResponseRules.unseen(rule, store))
                 : RuleResult.passed(rule, tried.tries());
     }
 
@@ -179,7 +179,7 @@ final class Kit implements AutoCloseable {
             return RuleResult.failed(rule, tried, found.finding().what());
         }
         if (found != null) {
-            Scenario scenario = new Scenario(found.origin() + "; see Ordeal.java", List.of());
+            Scenario scenario = new Scenario(found.origin() + "; see FaultRun.java", List.of());
             Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
             return failed(new Failure(scenario, lease, found.finding(), found.history()), tried);
         }

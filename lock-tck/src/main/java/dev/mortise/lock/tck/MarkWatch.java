@@ -15,7 +15,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** Rule 9.6: sets new marks before, during and after one {@link Ordeal}, then reads those that were confirmed. */
+/** Rule 9.6: sets new marks before, during and after one {@link FaultRun}, then reads those that were confirmed. */
 final class MarkWatch implements AutoCloseable {
     private static final long VALUE = 42;
 

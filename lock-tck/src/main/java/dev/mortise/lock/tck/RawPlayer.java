@@ -31,7 +31,7 @@ final class RawPlayer {
     private final Clock clock;
     private final long lease;
     private final @Nullable Faults faults;
-    private final @Nullable Lag lag;
+    private final @Nullable LagMeter lag;
     private final String prefix;
     private final boolean outlivesClient;
     private final Supplier<Resource> resource;
@@ -117,7 +117,7 @@ final class RawPlayer {
             Duration lease,
             String prefix,
             @Nullable Faults faults,
-            @Nullable Lag lag) {
+            @Nullable LagMeter lag) {
         this(clients, store, clock, lease, prefix, faults, lag, Resource::new);
     }
 
@@ -129,7 +129,7 @@ final class RawPlayer {
             Duration lease,
             String prefix,
             @Nullable Faults faults,
-            @Nullable Lag lag,
+            @Nullable LagMeter lag,
             Supplier<Resource> resource) {
         this.resource = resource;
         this.lag = lag;

@@ -3,9 +3,9 @@ package dev.mortise.lock.tck;
 import static dev.mortise.lock.tck.CheckContext.ms;
 import static dev.mortise.lock.tck.CheckContext.on;
 
+import dev.mortise.lock.tck.ClaimState.End;
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.Event.Outcome;
-import dev.mortise.lock.tck.Life.End;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +33,7 @@ final class RefusalChecks {
     /** What may have been live in the store when the fault began, or was asked for while it lasted, may end later. */
     private void touched(Event fault) {
         boolean forgets = this.forgets.test(fault.name());
-        for (Life life : context.lives.values()) {
+        for (ClaimState life : context.lives.values()) {
             boolean before = life.possibleEnd < fault.invoked();
             if (life.first.invoked() >= fault.returned() || (before && !forgets)) {
                 continue;
@@ -50,7 +50,7 @@ final class RefusalChecks {
     }
 
     /** When it was over for certain, by an answer to what was asked after this time. */
-    private long settled(Life life, long after) {
+    private long settled(ClaimState life, long after) {
         for (Event e : context.events) {
             if (e.attempt() == life.first.attempt() && e.invoked() >= after && e.outcome() != Outcome.UNKNOWN) {
                 if (e.op() == Op.RELEASE || (e.op() == Op.RENEW && e.outcome() == Outcome.REFUSED)) {
@@ -77,10 +77,10 @@ final class RefusalChecks {
             if (duringFault(e)) {
                 continue;
             }
-            @Nullable Life excuse = null;
-            @Nullable Life endedMeanwhile = null;
-            Life latest = null;
-            for (Life life : context.byName.getOrDefault(e.name(), List.of())) {
+            @Nullable ClaimState excuse = null;
+            @Nullable ClaimState endedMeanwhile = null;
+            ClaimState latest = null;
+            for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
                 if (life.first.attempt() == e.attempt() || life.first.invoked() > e.returned()) {
                     continue;
                 }
@@ -112,7 +112,7 @@ final class RefusalChecks {
             if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.REFUSED && e.value() >= 0) {
                 context.tried(Rule.R4_7);
                 long longest = 0;
-                for (Life life : context.byName.getOrDefault(e.name(), List.of())) {
+                for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
                     if (life.first.attempt() != e.attempt()) {
                         longest = Math.max(longest, context.freedWithin.applyAsLong(life.first.lease()));
                     }
@@ -140,8 +140,8 @@ final class RefusalChecks {
     }
 
     /** That a lock was got shows that it had been given up as it should. */
-    private void freed(Event e, List<Life> all) {
-        for (Life life : all) {
+    private void freed(Event e, List<ClaimState> all) {
+        for (ClaimState life : all) {
             if (life.first.attempt() == e.attempt() || life.possibleEnd > e.invoked()) {
                 if (life.first.attempt() != e.attempt() && context.endedMeanwhile(life, e)) {
                     context.triedToWait(life, e);
@@ -162,7 +162,7 @@ final class RefusalChecks {
         }
     }
 
-    private boolean renewedOther(Life life) {
+    private boolean renewedOther(ClaimState life) {
         return context.anyBetween(
                 life.claimStart,
                 life.possibleEnd,
@@ -177,7 +177,7 @@ final class RefusalChecks {
                 + " was refused, although the lock could not have a holder";
     }
 
-    private void refusedForNothing(Event e, @Nullable Life before) {
+    private void refusedForNothing(Event e, @Nullable ClaimState before) {
         String what = refused(e);
         if (before == null) {
             boolean other = context.byName.size() > 1;
@@ -215,7 +215,7 @@ final class RefusalChecks {
         }
     }
 
-    private boolean refusedMeanwhile(Life life) {
+    private boolean refusedMeanwhile(ClaimState life) {
         return context.anyBetween(
                 life.claimStart,
                 life.possibleEnd,

@@ -496,7 +496,7 @@ final class Report {
 
     private static void history(Map<String, Object> to, History history, String id, String title, boolean page) {
         if (page) {
-            to.put("picture", new Raw(Picture.of(history, id.replace('.', '-'), title)));
+            to.put("picture", new Raw(Timeline.of(history, id.replace('.', '-'), title)));
             to.put("timeline", history.timeline());
         } else {
             to.put("history", events(history));
@@ -595,7 +595,7 @@ final class Report {
             return open.lines().map(Claim::printable).collect(Collectors.joining("\n"));
         }
         if (value instanceof Raw raw) {
-            return secret == null ? raw.html : raw.html.replace(Picture.escape(secret), "***");
+            return secret == null ? raw.html : raw.html.replace(Timeline.escape(secret), "***");
         }
         if (value instanceof Map<?, ?> map) {
             Map<String, Object> cleaned = new LinkedHashMap<>();

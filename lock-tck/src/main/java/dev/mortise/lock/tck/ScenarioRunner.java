@@ -40,7 +40,7 @@ final class ScenarioRunner implements AutoCloseable {
     private static final Set<Step.Kind> FAULTS = EnumSet.of(Step.Kind.SLOW, Step.Kind.LOSE, Step.Kind.HOLD_UP);
 
     /** Null where time is virtual. */
-    private final @Nullable Lag lag;
+    private final @Nullable LagMeter lag;
 
     private final Map<Rule, FutureTask<@Nullable String>> directed = new EnumMap<>(Rule.class);
     private boolean played;
@@ -57,7 +57,7 @@ final class ScenarioRunner implements AutoCloseable {
         this.clients = clients;
         this.findings = findings;
         this.progress = progress;
-        lag = settings.clock().isVirtual() ? null : new Lag();
+        lag = settings.clock().isVirtual() ? null : new LagMeter();
     }
 
     void playAll() throws Exception {
@@ -84,10 +84,10 @@ final class ScenarioRunner implements AutoCloseable {
         List<Task> beside = new ArrayList<>();
         if (waitsMostly()) {
             settings.asked().stream()
-                    .filter(Directed::has)
+                    .filter(BasicRules::has)
                     .forEach(rule -> directed.put(
                             rule,
-                            new FutureTask<>(() -> Directed.broken(rule, store, settings, clients.guarantees()))));
+                            new FutureTask<>(() -> BasicRules.broken(rule, store, settings, clients.guarantees()))));
             beside.add(() -> directed.values().forEach(FutureTask::run));
         }
         Schedules players = settings.withProcesses() ? schedules() : null;
@@ -156,9 +156,9 @@ final class ScenarioRunner implements AutoCloseable {
                             && clients.guarantees().outlivesClient())
                     || (rule.scope == Rule.Scope.HOLD_UP && findings.holdsUp());
             // Where no refusal names a rest, none will with longer leases.
-            applies &= !FaultRules.has(rule) && !Unanswered.has(rule);
+            applies &= !FaultRules.has(rule) && !LostResponseRules.has(rule);
             applies &= rule != Rule.R4_7 || findings.tries(Rule.R4_4) == 0;
-            if (applies && !Directed.has(rule) && findings.tries(rule) == 0) {
+            if (applies && !BasicRules.has(rule) && findings.tries(rule) == 0) {
                 missing.add(rule);
             }
         }
@@ -228,7 +228,7 @@ final class ScenarioRunner implements AutoCloseable {
     @Nullable
     String directed(Rule rule) throws Exception {
         FutureTask<@Nullable String> done = directed.get(rule);
-        return done == null ? Directed.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
+        return done == null ? BasicRules.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
     }
 
     /** Whether scenarios mostly wait for expiry, which leaves room to run the directed tests alongside. */

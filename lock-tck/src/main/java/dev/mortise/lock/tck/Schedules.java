@@ -30,7 +30,7 @@ final class Schedules implements AutoCloseable {
     private final Store store;
     private final Guarantees guarantees;
     private final List<Processes> lanes = new ArrayList<>();
-    private final Lag lag = new Lag();
+    private final LagMeter lag = new LagMeter();
 
     /** Is told of each scenario, on any thread. */
     interface Player {

@@ -14,26 +14,26 @@ final class TokenChecks {
         this.context = context;
     }
 
-    void check(List<Life> all) {
-        List<Life> granted = all.stream().filter(l -> l.granted).toList();
-        Map<Long, Life> owners = new HashMap<>();
-        for (Life life : granted) {
+    void check(List<ClaimState> all) {
+        List<ClaimState> granted = all.stream().filter(l -> l.granted).toList();
+        Map<Long, ClaimState> owners = new HashMap<>();
+        for (ClaimState life : granted) {
             context.tried(Rule.R5_1);
-            Life other = owners.put(life.token, life);
+            ClaimState other = owners.put(life.token, life);
             if (other != null) {
                 context.find(Rule.R5_1, life + " and " + other + " have the same token");
                 free(other, life);
             }
         }
-        List<Life> byCall = new ArrayList<>(granted);
+        List<ClaimState> byCall = new ArrayList<>(granted);
         byCall.sort(Comparator.comparingLong(l -> l.first.invoked()));
-        List<Life> byAnswer = new ArrayList<>(granted);
+        List<ClaimState> byAnswer = new ArrayList<>(granted);
         byAnswer.sort(Comparator.comparingLong(l -> l.answered));
-        Life largest = null;
+        ClaimState largest = null;
         int next = 0;
-        for (Life life : byCall) {
+        for (ClaimState life : byCall) {
             while (next < byAnswer.size() && byAnswer.get(next).answered < life.first.invoked()) {
-                Life answered = byAnswer.get(next++);
+                ClaimState answered = byAnswer.get(next++);
                 if (largest == null || answered.token > largest.token) {
                     largest = answered;
                 }
@@ -54,7 +54,7 @@ final class TokenChecks {
         }
     }
 
-    private void free(Life before, Life after) {
+    private void free(ClaimState before, ClaimState after) {
         if (before.possibleEnd < after.first.invoked()) {
             context.find(
                     Rule.R5_5,

@@ -69,7 +69,10 @@ class ReportTest {
         };
         Kit kit = new Kit(store, Settings.dedicated(clock, Delays.DEFAULT, 1, 40, EnumSet.allOf(Rule.class)));
         for (Rule rule : Rule.values()) {
-            boolean real = Directed.has(rule) || FaultRules.has(rule) || Unanswered.has(rule) || FeatureRules.has(rule);
+            boolean real = BasicRules.has(rule)
+                    || FaultRules.has(rule)
+                    || LostResponseRules.has(rule)
+                    || FeatureRules.has(rule);
             if (rule.scope != Rule.Scope.CLIENT && rule.scope != Rule.Scope.ROUTINE && !real) {
                 kit.judge(rule);
             }

@@ -169,9 +169,9 @@ enum Wrong {
 
     /** Whether scenarios find it, in virtual time; else a test with threads, or the whole run. */
     boolean isFoundByScenarios() {
-        boolean directed = Directed.has(rule)
+        boolean directed = BasicRules.has(rule)
                 || FaultRules.has(rule)
-                || Unanswered.has(rule)
+                || LostResponseRules.has(rule)
                 || FeatureRules.has(rule)
                 || rule.scope == Rule.Scope.ROUTINE;
         return !REAL.contains(this) && (!directed || this == RELEASES_ALL_NAMES);

@@ -122,9 +122,9 @@ class WrongBackendsTest {
     private static String needed(Wrong wrong) {
         if (!wrong.faults.isEmpty()) {
             return "a fault: "
-                    + wrong.faults.stream().map(Ordeal::name).sorted().collect(Collectors.joining(", "));
+                    + wrong.faults.stream().map(FaultRun::name).sorted().collect(Collectors.joining(", "));
         }
-        return Directed.has(wrong.rule) || Unanswered.has(wrong.rule) || FeatureRules.has(wrong.rule)
+        return BasicRules.has(wrong.rule) || LostResponseRules.has(wrong.rule) || FeatureRules.has(wrong.rule)
                 ? "a dedicated test"
                 : "a run in real time";
     }

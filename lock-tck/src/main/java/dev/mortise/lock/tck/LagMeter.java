@@ -9,7 +9,7 @@ import java.util.concurrent.TimeUnit;
  * How late this machine is: a store on it ends leases by as much later than it would. For any thread; its own one looks every
  * few milliseconds, and remembers the last minutes.
  */
-final class Lag implements AutoCloseable {
+final class LagMeter implements AutoCloseable {
     private static final long STEP = TimeUnit.MILLISECONDS.toNanos(5);
     private static final long REMEMBERED = TimeUnit.MINUTES.toNanos(5);
 
@@ -21,7 +21,7 @@ final class Lag implements AutoCloseable {
 
     private record Late(long when, long by) {}
 
-    Lag() {
+    LagMeter() {
         thread.start();
     }
 

@@ -9,7 +9,7 @@ package dev.mortise.lock.tck;
  * the call of acquire until the response to the release, or the latest end that the store declares. The checker
  * overestimates it, because it excuses refusals.
  */
-final class Life {
+final class ClaimState {
     /** How an attempt ended, as far as was told. */
     enum End {
         LEASE,
@@ -35,7 +35,7 @@ final class Life {
     /** When a call came back that ended it for good; what says that it is live after that is wrong. */
     long over = Long.MAX_VALUE;
 
-    Life(Event first) {
+    ClaimState(Event first) {
         this.first = first;
     }
 

@@ -41,7 +41,7 @@ import org.jspecify.annotations.Nullable;
  * that were there before, that come while it lasts, and that come after it. All in real time and with threads, because a
  * call may hang; what is safe is judged by what was recorded, and limits are those of what never happens at all.
  */
-final class Ordeal {
+final class FaultRun {
     /** While one of these lasts the store gives no answer to anybody. */
     private static final Set<Fault> SILENT =
             EnumSet.of(Fault.NETWORK_GONE, Fault.REPLIES_LOST, Fault.SERVER_STOPPED, Fault.SERVER_KILLED);
@@ -62,7 +62,7 @@ final class Ordeal {
     private volatile long over;
 
     /** @param fault null for the crash of a client, which needs no help of the store's */
-    Ordeal(Store store, Guarantees guarantees, Delays delays, @Nullable Fault fault, String prefix) {
+    FaultRun(Store store, Guarantees guarantees, Delays delays, @Nullable Fault fault, String prefix) {
         this.store = store;
         this.guarantees = guarantees;
         this.delays = delays;

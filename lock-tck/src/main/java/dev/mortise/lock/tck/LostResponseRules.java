@@ -35,19 +35,19 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Chapter 7 from 7.6 on: calls whose answers are lost, connections that break in the middle of one, and hand-overs. */
-final class Unanswered {
+final class LostResponseRules {
     /** So often is it tried to lose an answer: one may be asked for again by the driver, or another's is lost. */
     private static final int TRIES = 6;
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
-            Rule.R7_6, Unanswered::acquisition,
-            Rule.R7_7, Unanswered::renewal,
-            Rule.R7_8, Unanswered::release,
-            Rule.R7_9, Unanswered::adoption,
-            Rule.R7_11, Unanswered::mayHaveTakenEffect,
-            Rule.R7_12, Unanswered::resending,
-            Rule.R7_13, Unanswered::chain,
-            Rule.R7_14, Unanswered::heirs));
+            Rule.R7_6, LostResponseRules::acquisition,
+            Rule.R7_7, LostResponseRules::renewal,
+            Rule.R7_8, LostResponseRules::release,
+            Rule.R7_9, LostResponseRules::adoption,
+            Rule.R7_11, LostResponseRules::mayHaveTakenEffect,
+            Rule.R7_12, LostResponseRules::resending,
+            Rule.R7_13, LostResponseRules::chain,
+            Rule.R7_14, LostResponseRules::heirs));
 
     private final Trial trial;
     private final Guarantees guarantees;
@@ -62,7 +62,7 @@ final class Unanswered {
     private int tries;
 
     private interface Test {
-        void run(Unanswered kit) throws Exception;
+        void run(LostResponseRules kit) throws Exception;
     }
 
     /**
@@ -73,7 +73,7 @@ final class Unanswered {
      */
     record Tried(@Nullable String seen, int tries, History history) {}
 
-    private Unanswered(Trial trial) {
+    private LostResponseRules(Trial trial) {
         this.trial = trial;
         guarantees = trial.guarantees();
         delays = trial.settings().delays();
@@ -114,7 +114,7 @@ final class Unanswered {
     /** Runs the test and closes the trial. Returns null if a call failed unexpectedly and {@code mayRetry} is set. */
     private static @Nullable Tried run(Test test, Trial trial, boolean mayRetry) throws Exception {
         try (trial) {
-            Unanswered rules = new Unanswered(trial);
+            LostResponseRules rules = new LostResponseRules(trial);
             @Nullable String seen = null;
             try {
                 test.run(rules);
@@ -405,7 +405,7 @@ final class Unanswered {
                         System.nanoTime()
                                 + freed
                                 + Event.margin(freed)
-                                + Ordeal.grace(delays).toNanos(),
+                                + FaultRun.grace(delays).toNanos(),
                         "one lease after releasing an acquire during which the connections broke");
             }
         }

@@ -19,7 +19,7 @@ import java.util.TreeSet;
  * <p>Between a call to a server and the end of a lease lie five powers of ten, so time is not to scale: a gap is drawn as
  * wide as its logarithm, and wider where a word needs the room. The order of things is exact, and the axis has the times.
  */
-final class Picture {
+final class Timeline {
     private static final int TEXT = 12;
     private static final double LETTER = 6.6;
     private static final int CALL = 8;
@@ -88,7 +88,7 @@ final class Picture {
         }
     }
 
-    private Picture(History history, String id) {
+    private Timeline(History history, String id) {
         this.id = id;
         events = history.events();
         start = events.isEmpty() ? 0 : events.get(0).invoked();
@@ -115,7 +115,7 @@ final class Picture {
 
     /** A figure's inside: the names of the rows, which stay when the rest is scrolled, and the picture itself. */
     static String of(History history, String id, String title) {
-        Picture picture = new Picture(history, id);
+        Timeline picture = new Timeline(history, id);
         return picture.events.isEmpty() ? "" : picture.draw(title);
     }
 

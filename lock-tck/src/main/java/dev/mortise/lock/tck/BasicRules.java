@@ -28,32 +28,32 @@ import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /** What scenarios cannot show: the declaration, names, and waits, in real time and with threads. */
-final class Directed {
+final class BasicRules {
     private final Trial trial;
     private final Delays delays;
 
-    private Directed(Trial trial) {
+    private BasicRules(Trial trial) {
         this.trial = trial;
         delays = trial.settings().delays();
     }
 
     /** A test of one rule; what it throws is what it saw. */
     private interface Test {
-        void run(Directed kit) throws Exception;
+        void run(BasicRules kit) throws Exception;
     }
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.ofEntries(
-            Map.entry(Rule.R0_1, Directed::declaration),
-            Map.entry(Rule.R0_2, Directed::outlivesClient),
-            Map.entry(Rule.R0_3, Directed::close),
-            Map.entry(Rule.R1_3, Directed::namesDiffer),
-            Map.entry(Rule.R1_4, Directed::namesWork),
-            Map.entry(Rule.R4_1, Directed::zeroPatience),
-            Map.entry(Rule.R4_2, Directed::patience),
-            Map.entry(Rule.R4_3, Directed::nobodyIsForgotten),
-            Map.entry(Rule.R4_4, Directed::refusalLeavesNothing),
-            Map.entry(Rule.R4_5, Directed::interruptLeavesNothing),
-            Map.entry(Rule.R4_6, Directed::longWait)));
+            Map.entry(Rule.R0_1, BasicRules::declaration),
+            Map.entry(Rule.R0_2, BasicRules::outlivesClient),
+            Map.entry(Rule.R0_3, BasicRules::close),
+            Map.entry(Rule.R1_3, BasicRules::namesDiffer),
+            Map.entry(Rule.R1_4, BasicRules::namesWork),
+            Map.entry(Rule.R4_1, BasicRules::zeroPatience),
+            Map.entry(Rule.R4_2, BasicRules::patience),
+            Map.entry(Rule.R4_3, BasicRules::nobodyIsForgotten),
+            Map.entry(Rule.R4_4, BasicRules::refusalLeavesNothing),
+            Map.entry(Rule.R4_5, BasicRules::interruptLeavesNothing),
+            Map.entry(Rule.R4_6, BasicRules::longWait)));
 
     static boolean has(Rule rule) {
         return TESTS.containsKey(rule);
@@ -66,7 +66,7 @@ final class Directed {
             return null;
         }
         try (Trial trial = new Trial(store, settings, guarantees)) {
-            test.run(new Directed(trial));
+            test.run(new BasicRules(trial));
             return null;
         } catch (AssertionError e) {
             return String.valueOf(e.getMessage());
