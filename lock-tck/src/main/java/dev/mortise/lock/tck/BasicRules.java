@@ -39,7 +39,7 @@ final class BasicRules {
 
     /** A test of one rule; what it throws is what it saw. */
     private interface Test {
-        void run(BasicRules kit) throws Exception;
+        void run(BasicRules rules) throws Exception;
     }
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.ofEntries(
@@ -50,7 +50,7 @@ final class BasicRules {
             Map.entry(Rule.R1_4, BasicRules::namesWork),
             Map.entry(Rule.R4_1, BasicRules::zeroPatience),
             Map.entry(Rule.R4_2, BasicRules::patience),
-            Map.entry(Rule.R4_3, BasicRules::nobodyIsForgotten),
+            Map.entry(Rule.R4_3, BasicRules::waiterIsGranted),
             Map.entry(Rule.R4_4, BasicRules::refusalLeavesNothing),
             Map.entry(Rule.R4_5, BasicRules::interruptLeavesNothing),
             Map.entry(Rule.R4_6, BasicRules::longWait)));
@@ -184,7 +184,7 @@ final class BasicRules {
         LockBackend client = trial.connect();
         LockBackend other = trial.connect();
         Duration lease = trial.longLease();
-        for (String name : Names.odd(name(""), trial.settings().alone())) {
+        for (String name : Names.unusual(name(""), trial.settings().alone())) {
             Claim claim = claim(name, lease);
             try {
                 require(
@@ -237,7 +237,7 @@ final class BasicRules {
         }
     }
 
-    private void nobodyIsForgotten() throws Exception {
+    private void waiterIsGranted() throws Exception {
         LockBackend one = trial.connect();
         LockBackend other = trial.connect();
         for (int round = 0; round < 4; round++) {
@@ -249,7 +249,7 @@ final class BasicRules {
             Waiter waiter = new Waiter(other, held.name(), trial.longLease(), patience);
             Call call = new Call(waiter::untilGranted);
             try {
-                waiter.hasBegun();
+                waiter.awaitStart();
                 // At once, and when it has settled: a wake-up can be lost before and after it listens.
                 TimeUnit.NANOSECONDS.sleep(round * delays.shortLease().toNanos() / 3);
                 if (!expires) {
@@ -280,7 +280,7 @@ final class BasicRules {
             Attempt attempt = call.within(delays.longest(), "acquire did not return");
             require(attempt.grant().isEmpty(), "a held lock was granted");
             one.release(held);
-            free(third, held.name(), "after a refused wait");
+            requireFree(third, held.name(), "after a refused wait");
         } finally {
             call.stop();
             other.release(refused);
@@ -310,7 +310,7 @@ final class BasicRules {
                 other.release(waiting);
                 one.release(held);
             }
-            free(third, held.name(), "after an interrupted wait and its release");
+            requireFree(third, held.name(), "after an interrupted wait and its release");
 
             // Interrupted before the call, on a lock that is free.
             Claim claim = claim(name("interrupt"), held.lease());
@@ -320,7 +320,7 @@ final class BasicRules {
             });
             early.end(delays.longest(), "an acquire by an interrupted thread did not return");
             other.release(claim);
-            free(third, claim.name(), "after an acquire by an interrupted thread and its release");
+            requireFree(third, claim.name(), "after an acquire by an interrupted thread and its release");
         }
     }
 
@@ -337,7 +337,7 @@ final class BasicRules {
         Waiter waiter = new Waiter(other, held.name(), shortLease, wait.plus(delays.longest()));
         Call call = new Call(waiter::untilGranted);
         try {
-            waiter.hasBegun();
+            waiter.awaitStart();
             TimeUnit.NANOSECONDS.sleep(wait.toNanos());
             one.release(held);
             Attempt attempt = call.within(delays.longest().plus(delays.longest()), "a waiting acquire did not return");
@@ -393,7 +393,7 @@ final class BasicRules {
             }
         }
 
-        void hasBegun() throws InterruptedException {
+        void awaitStart() throws InterruptedException {
             while (!begun) {
                 TimeUnit.MILLISECONDS.sleep(1);
             }
@@ -440,7 +440,7 @@ final class BasicRules {
         }
     }
 
-    private void free(LockBackend client, String name, String when) throws Exception {
+    private void requireFree(LockBackend client, String name, String when) throws Exception {
         Claim claim = claim(name, trial.longLease());
         boolean granted = client.acquire(claim, Duration.ZERO).grant().isPresent();
         client.release(claim);

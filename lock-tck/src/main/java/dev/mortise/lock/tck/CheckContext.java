@@ -16,9 +16,9 @@ import java.util.function.Predicate;
 final class CheckContext {
     final List<Event> events;
     final LongUnaryOperator freedWithin;
-    final Map<Integer, ClaimState> lives = new LinkedHashMap<>();
+    final Map<Integer, ClaimState> claims = new LinkedHashMap<>();
     final Map<String, List<ClaimState>> byName = new LinkedHashMap<>();
-    final List<Event> holds;
+    final List<Event> holdUps;
     final List<Event> faults;
 
     final List<Finding> findings = new ArrayList<>();
@@ -26,7 +26,7 @@ final class CheckContext {
 
     CheckContext(List<Event> events, LongUnaryOperator freedWithin) {
         this.events = events;
-        this.holds = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
+        this.holdUps = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
         this.faults = events.stream().filter(e -> e.op() == Op.FAULT).toList();
         // As clocks of different speed see it.
         this.freedWithin = lease -> {
@@ -35,7 +35,7 @@ final class CheckContext {
         };
     }
 
-    void find(Rule rule, String what) {
+    void report(Rule rule, String what) {
         findings.add(new Finding(rule, what));
     }
 
@@ -45,8 +45,8 @@ final class CheckContext {
         }
     }
 
-    static Predicate<Event> on(ClaimState life, Op... ops) {
-        return e -> e.name().equals(life.first.name()) && List.of(ops).contains(e.op());
+    static Predicate<Event> on(ClaimState claim, Op... ops) {
+        return e -> e.name().equals(claim.first.name()) && List.of(ops).contains(e.op());
     }
 
     boolean anyBetween(long from, long to, Predicate<Event> which) {
@@ -59,9 +59,9 @@ final class CheckContext {
     }
 
     /** The earliest time at which a call can have been carried out: its own, or the end of a hold that it came into. */
-    long carriedOut(Event e) {
+    long earliestExecution(Event e) {
         long earliest = e.invoked();
-        for (Event hold : holds) {
+        for (Event hold : holdUps) {
             boolean waited = e.invoked() >= hold.invoked() && e.returned() >= hold.returned();
             if (waited && hold.name().equals(e.name())) {
                 earliest = Math.max(earliest, hold.returned());
@@ -71,19 +71,19 @@ final class CheckContext {
     }
 
     /** Whether it can have been live when the call was made, and not when it was carried out. */
-    boolean endedMeanwhile(ClaimState life, Event e) {
-        return life.possibleEnd >= e.invoked() && life.possibleEnd < carriedOut(e);
+    boolean endedMeanwhile(ClaimState claim, Event e) {
+        return claim.possibleEnd >= e.invoked() && claim.possibleEnd < earliestExecution(e);
     }
 
     /** It shows only where the request came before the end, and was carried out after it. */
-    void triedToWait(ClaimState life, Event e) {
-        if (e.invoked() < life.claimEnd && e.outcome() != Outcome.UNKNOWN) {
+    void countHeldUpRequest(ClaimState claim, Event e) {
+        if (e.invoked() < claim.claimEnd && e.outcome() != Outcome.UNKNOWN) {
             tried(Rule.R3_8);
         }
     }
 
-    String whileItWaited(ClaimState life, Event e) {
-        return "at least " + ms(carriedOut(e) - life.possibleEnd)
+    String describeHeldUpRequest(ClaimState claim, Event e) {
+        return "at least " + ms(earliestExecution(e) - claim.possibleEnd)
                 + " after the latest expiry of its lease, which passed while the request waited in the store";
     }
 

@@ -51,7 +51,7 @@ final class Checker {
         new RefusalChecks(context, quarantines, forgets, grace.toNanos()).check();
         new ResourceChecks(context).check();
         for (String failure : history.failures()) {
-            context.find(Rule.R0_4, failure);
+            context.report(Rule.R0_4, failure);
         }
         context.findings.addAll(history.seen());
         history.tries().forEach((rule, many) -> context.tries.merge(rule, many, Integer::sum));

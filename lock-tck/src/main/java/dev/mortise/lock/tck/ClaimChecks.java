@@ -30,31 +30,31 @@ final class ClaimChecks {
                 continue;
             }
             context.tried(Rule.R0_4);
-            through(e);
+            checkBlockedByHoldUp(e);
             switch (e.op()) {
                 case ACQUIRE -> acquired(e);
-                case AGAIN -> again(e);
+                case AGAIN -> acquiredAgain(e);
                 case RENEW -> renewed(e);
                 case RELEASE -> released(e);
                 case FOREIGN_RELEASE -> {
                     context.tried(Rule.R2_1);
                     if (e.outcome() == Outcome.DONE) {
-                        context.find(Rule.R2_1, "a release by an owner that never acquired the lock returned true");
+                        context.report(Rule.R2_1, "a release by an owner that never acquired the lock returned true");
                     }
                 }
                 case FOREIGN_RENEW -> {
                     context.tried(Rule.R2_2);
                     if (e.outcome() == Outcome.DONE) {
-                        context.find(
+                        context.report(
                                 Rule.R2_2, "a renewal by an owner that never acquired the lock was reported as live");
                     }
                 }
                 case ADOPT -> adopted(e);
                 case EVICT -> evicted(e);
                 case LOST -> {
-                    ClaimState life = context.lives.get(e.attempt());
-                    if (life != null) {
-                        life.claimEnd = Math.min(life.claimEnd, e.invoked());
+                    ClaimState claim = context.claims.get(e.attempt());
+                    if (claim != null) {
+                        claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
                     }
                 }
                 default -> {}
@@ -63,15 +63,15 @@ final class ClaimChecks {
     }
 
     /** What has changed the store while nothing was to get through: the hold is not one, and shows nothing. */
-    private void through(Event e) {
+    private void checkBlockedByHoldUp(Event e) {
         if (e.outcome() != Outcome.DONE || !CHANGES.contains(e.op())) {
             return;
         }
-        for (Event hold : context.holds) {
+        for (Event hold : context.holdUps) {
             if (e.invoked() >= hold.invoked()
                     && e.returned() < hold.returned()
                     && hold.name().equals(e.name())) {
-                context.find(
+                context.report(
                         Rule.R3_8,
                         e.op() + " succeeded and returned " + ms(hold.returned() - e.returned())
                                 + " before Faults.holdUp ended, so holdUp did not block it: fix the test's Store,"
@@ -80,51 +80,51 @@ final class ClaimChecks {
         }
     }
 
-    private long freed(Event e) {
+    private long latestEnd(Event e) {
         return e.returned() == Long.MAX_VALUE
                 ? Long.MAX_VALUE
                 : e.returned() + context.freedWithin.applyAsLong(Math.max(0, e.lease()));
     }
 
     private void acquired(Event e) {
-        ClaimState life = new ClaimState(e);
-        context.lives.put(e.attempt(), life);
-        context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(life);
+        ClaimState claim = new ClaimState(e);
+        context.claims.put(e.attempt(), claim);
+        context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(claim);
         switch (e.outcome()) {
-            case DONE -> grant(life, e);
+            case DONE -> grant(claim, e);
             case REFUSED -> {
-                life.possibleEnd = e.returned();
-                life.end = End.REFUSED;
+                claim.possibleEnd = e.returned();
+                claim.end = End.REFUSED;
             }
             case UNKNOWN -> {
-                life.possibleEnd = freed(e);
-                life.end = End.UNKNOWN;
-                life.unanswered = true;
+                claim.possibleEnd = latestEnd(e);
+                claim.end = End.UNKNOWN;
+                claim.unanswered = true;
             }
         }
     }
 
-    private void grant(ClaimState life, Event e) {
-        life.granted = true;
-        life.answered = e.returned();
-        if (life.unanswered) {
+    private void grant(ClaimState claim, Event e) {
+        claim.granted = true;
+        claim.answered = e.returned();
+        if (claim.unanswered) {
             // It took effect, or does now, whatever has befallen the name meanwhile.
-            life.end = End.LEASE;
-            life.over = Long.MAX_VALUE;
+            claim.end = End.LEASE;
+            claim.endedAt = Long.MAX_VALUE;
         }
-        life.token = e.token();
-        life.claimStart = e.returned();
-        life.claimEnd = e.deadline();
-        life.firstDeadline = e.deadline();
-        life.possibleEnd = freed(e);
-        since(e);
+        claim.token = e.token();
+        claim.claimStart = e.returned();
+        claim.claimEnd = e.deadline();
+        claim.firstDeadline = e.deadline();
+        claim.possibleEnd = latestEnd(e);
+        checkSince(e);
     }
 
-    private void since(Event e) {
+    private void checkSince(Event e) {
         if (e.late() > 0) {
             context.tried(Rule.R3_3);
             if (e.since() > e.returned() - e.late()) {
-                context.find(
+                context.report(
                         Rule.R3_3,
                         e.op() + ": the response was delayed by " + ms(e.late()) + ", but since is only "
                                 + ms(e.returned() - e.since())
@@ -132,200 +132,203 @@ final class ClaimChecks {
             }
         }
         if (e.since() > e.returned()) {
-            context.find(Rule.R3_3, e.op() + ": since is in the future by " + ms(e.since() - e.returned()));
+            context.report(Rule.R3_3, e.op() + ": since is in the future by " + ms(e.since() - e.returned()));
         }
     }
 
-    private void extend(ClaimState life, Event e) {
-        life.possibleEnd = Math.max(life.possibleEnd, freed(e));
-        if (e.returned() < life.claimEnd) {
-            life.claimEnd = Math.max(life.claimEnd, e.deadline());
-            life.renewed = true;
+    private void extend(ClaimState claim, Event e) {
+        claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+        if (e.returned() < claim.claimEnd) {
+            claim.claimEnd = Math.max(claim.claimEnd, e.deadline());
+            claim.renewed = true;
         }
-        since(e);
+        checkSince(e);
     }
 
-    private void again(Event e) {
-        ClaimState life = context.lives.get(e.attempt());
-        if (life == null && e.outcome() == Outcome.DONE) {
+    private void acquiredAgain(Event e) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null && e.outcome() == Outcome.DONE) {
             acquired(e); // The attempt had ended, and what it asked for again is another claim.
             return;
         }
         // A second token is recorded as an attempt of its own, and ends this one.
-        boolean replaced = life != null && life.granted && e.outcome() == Outcome.DONE && e.token() != life.token;
-        if (life != null && !replaced && life.unanswered && (!life.granted || life.end == End.UNKNOWN)) {
+        boolean replaced = claim != null && claim.granted && e.outcome() == Outcome.DONE && e.token() != claim.token;
+        if (claim != null && !replaced && claim.unanswered && (!claim.granted || claim.end == End.UNKNOWN)) {
             context.tried(Rule.R1_5);
             if (e.outcome() == Outcome.DONE) {
-                long possible = life.possibleEnd;
-                grant(life, e);
-                life.possibleEnd = Math.max(possible, life.possibleEnd);
+                long possible = claim.possibleEnd;
+                grant(claim, e);
+                claim.possibleEnd = Math.max(possible, claim.possibleEnd);
             } else if (e.outcome() == Outcome.UNKNOWN) {
-                life.mayHaveRestarted(freed(e));
+                claim.mayHaveRestarted(latestEnd(e));
             }
             return;
         }
-        if (life == null || !life.granted) {
+        if (claim == null || !claim.granted) {
             return;
         }
-        boolean live = e.returned() < life.claimEnd;
-        if (live && life.over == Long.MAX_VALUE) {
+        boolean live = e.returned() < claim.claimEnd;
+        if (live && claim.endedAt == Long.MAX_VALUE) {
             context.tried(Rule.R1_5);
         }
-        if (e.outcome() == Outcome.DONE && e.token() == life.token) {
-            extend(life, e);
+        if (e.outcome() == Outcome.DONE && e.token() == claim.token) {
+            extend(claim, e);
         } else if (e.outcome() == Outcome.DONE) {
             if (live) {
-                context.find(Rule.R1_5, life + " repeated its acquire while live and got token " + e.token());
+                context.report(Rule.R1_5, claim + " repeated its acquire while live and got token " + e.token());
             }
-            life.endsBy(End.ENDED, e.invoked(), e.returned());
+            claim.endsBy(End.ENDED, e.invoked(), e.returned());
         } else if (e.outcome() == Outcome.REFUSED) {
             if (live) {
-                context.find(Rule.R1_5, life + " repeated its acquire while live and was refused");
+                context.report(Rule.R1_5, claim + " repeated its acquire while live and was refused");
             }
-            life.endsBy(End.ENDED, e.invoked(), e.returned());
-        } else if (!live || life.over != Long.MAX_VALUE) {
-            life.mayHaveRestarted(freed(e));
+            claim.endsBy(End.ENDED, e.invoked(), e.returned());
+        } else if (!live || claim.endedAt != Long.MAX_VALUE) {
+            claim.mayHaveRestarted(latestEnd(e));
         } else {
-            life.possibleEnd = Math.max(life.possibleEnd, freed(e));
+            claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
         }
     }
 
     private void renewed(Event e) {
-        ClaimState life = context.lives.get(e.attempt());
-        if (life == null || !life.granted) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null || !claim.granted) {
             return;
         }
-        boolean live = life.over == Long.MAX_VALUE && e.returned() < life.claimEnd;
+        boolean live = claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
         if (live) {
             context.tried(Rule.R3_2, Rule.R3_7, Rule.R5_4);
             if (e.batch() > 1) {
                 context.tried(Rule.R3_6);
             }
-            if (exclusion.hasOlder(life)) {
+            if (exclusion.hasOlder(claim)) {
                 context.tried(Rule.R3_5);
             }
         }
-        late(life, e);
+        checkLateRenewal(claim, e);
         switch (e.outcome()) {
             case DONE -> {
-                if (e.token() != life.token) {
-                    context.find(Rule.R5_4, "the renewal of " + life + " returned token " + e.token());
+                if (e.token() != claim.token) {
+                    context.report(Rule.R5_4, "the renewal of " + claim + " returned token " + e.token());
                 }
-                extend(life, e);
+                extend(claim, e);
             }
             case REFUSED -> {
                 if (live) {
-                    exclusion.early(
-                            life,
+                    exclusion.reportEarlyEnd(
+                            claim,
                             e,
-                            "a renewal was reported as ended " + ms(life.claimEnd - e.returned())
-                                    + " before the deadline of " + life);
+                            "a renewal was reported as ended " + ms(claim.claimEnd - e.returned())
+                                    + " before the deadline of " + claim);
                 }
-                life.endsBy(End.ENDED, e.invoked(), e.returned());
+                claim.endsBy(End.ENDED, e.invoked(), e.returned());
             }
-            case UNKNOWN -> life.possibleEnd = Math.max(life.possibleEnd, freed(e));
+            case UNKNOWN -> claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
         }
     }
 
     /** The renewal of a claim that was over before it was sent. */
-    private void late(ClaimState life, Event e) {
+    private void checkLateRenewal(ClaimState claim, Event e) {
         Predicate<Event> lostRetry =
                 other -> other.op() == Op.AGAIN && other.attempt() == e.attempt() && other.outcome() == Outcome.UNKNOWN;
         for (ClaimState later : context.byName.getOrDefault(e.name(), List.of())) {
-            if (later != life
+            if (later != claim
                     && later.granted
                     && later.first.op() == Op.ACQUIRE
-                    && later.first.invoked() >= life.answered
+                    && later.first.invoked() >= claim.answered
                     && later.first.returned() <= e.invoked()
                     && !context.anyBetween(later.first.invoked(), e.invoked(), lostRetry)) {
-                lateAnswer(Rule.R2_3, life, e, "after " + later + " was granted");
+                reportLateRenewal(Rule.R2_3, claim, e, "after " + later + " was granted");
                 return;
             }
         }
-        if (life.over <= e.invoked()) {
-            lateAnswer(
-                    life.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_6,
-                    life,
+        if (claim.endedAt <= e.invoked()) {
+            reportLateRenewal(
+                    claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_6,
+                    claim,
                     e,
-                    ms(e.invoked() - life.over) + " after it had ended; cause: "
-                            + life.end.name().toLowerCase(Locale.ROOT));
-        } else if (life.possibleEnd < e.invoked()) {
-            lateAnswer(
-                    Rule.R2_6, life, e, ms(e.invoked() - life.possibleEnd) + " after the latest expiry of its lease");
-        } else if (context.endedMeanwhile(life, e)) {
-            context.triedToWait(life, e);
+                    ms(e.invoked() - claim.endedAt) + " after it had ended; cause: "
+                            + claim.end.name().toLowerCase(Locale.ROOT));
+        } else if (claim.possibleEnd < e.invoked()) {
+            reportLateRenewal(
+                    Rule.R2_6, claim, e, ms(e.invoked() - claim.possibleEnd) + " after the latest expiry of its lease");
+        } else if (context.endedMeanwhile(claim, e)) {
+            context.countHeldUpRequest(claim, e);
             if (e.outcome() == Outcome.DONE) {
-                context.find(
-                        Rule.R3_8, "a renewal of " + life + " was reported as live " + context.whileItWaited(life, e));
+                context.report(
+                        Rule.R3_8,
+                        "a renewal of " + claim + " was reported as live " + context.describeHeldUpRequest(claim, e));
             }
         }
     }
 
-    private void lateAnswer(Rule rule, ClaimState life, Event e, String when) {
+    private void reportLateRenewal(Rule rule, ClaimState claim, Event e, String when) {
         context.tried(rule);
         if (e.outcome() == Outcome.DONE) {
-            context.find(rule, "a renewal of " + life + " was reported as live " + when);
+            context.report(rule, "a renewal of " + claim + " was reported as live " + when);
         }
     }
 
     private void released(Event e) {
-        ClaimState life = context.lives.get(e.attempt());
-        if (life == null) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null) {
             return;
         }
-        boolean over = life.over <= e.invoked() || life.possibleEnd < e.invoked() || life.end == End.REFUSED;
+        boolean over = claim.endedAt <= e.invoked() || claim.possibleEnd < e.invoked() || claim.end == End.REFUSED;
         if (over) {
-            context.tried(life.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
+            context.tried(claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
         }
         if (e.outcome() == Outcome.DONE && over) {
-            context.find(
-                    life.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5,
-                    "a release of " + life + " returned true, although the claim had already ended"
-                            + (life.end == End.REFUSED ? ": its acquire was refused" : ""));
+            context.report(
+                    claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5,
+                    "a release of " + claim + " returned true, although the claim had already ended"
+                            + (claim.end == End.REFUSED ? ": its acquire was refused" : ""));
         }
-        if (!over && context.endedMeanwhile(life, e)) {
-            context.triedToWait(life, e);
+        if (!over && context.endedMeanwhile(claim, e)) {
+            context.countHeldUpRequest(claim, e);
             if (e.outcome() == Outcome.DONE) {
-                context.find(Rule.R3_8, "a release of " + life + " returned true " + context.whileItWaited(life, e));
+                context.report(
+                        Rule.R3_8,
+                        "a release of " + claim + " returned true " + context.describeHeldUpRequest(claim, e));
             }
         }
-        boolean live = life.granted && life.over == Long.MAX_VALUE && e.returned() < life.claimEnd;
+        boolean live = claim.granted && claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
         if (live) {
             context.tried(Rule.R3_2, Rule.R2_4);
             if (e.outcome() == Outcome.REFUSED) {
-                exclusion.early(
-                        life,
+                exclusion.reportEarlyEnd(
+                        claim,
                         e,
-                        "a release returned false " + ms(life.claimEnd - e.returned()) + " before the deadline of "
-                                + life);
+                        "a release returned false " + ms(claim.claimEnd - e.returned()) + " before the deadline of "
+                                + claim);
             }
         }
         if (e.outcome() == Outcome.UNKNOWN) {
-            life.claimEnd = Math.min(life.claimEnd, e.invoked());
+            claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
         } else {
-            if (life.end == End.LEASE || life.end == End.UNKNOWN) {
-                life.endsBy(End.RELEASED, e.invoked(), e.returned());
+            if (claim.end == End.LEASE || claim.end == End.UNKNOWN) {
+                claim.endsBy(End.RELEASED, e.invoked(), e.returned());
             } else {
-                life.possibleEnd = Math.min(life.possibleEnd, e.returned());
+                claim.possibleEnd = Math.min(claim.possibleEnd, e.returned());
             }
         }
     }
 
     private void evicted(Event e) {
-        for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
-            if (life.first.returned() <= e.invoked()) {
-                if (life.possibleEnd > e.invoked()) {
-                    life.endsBy(End.EVICTED, e.invoked(), e.returned());
+        for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+            if (claim.first.returned() <= e.invoked()) {
+                if (claim.possibleEnd > e.invoked()) {
+                    claim.endsBy(End.EVICTED, e.invoked(), e.returned());
                 }
-            } else if (life.first.invoked() <= e.returned()) {
-                life.claimEnd = Math.min(life.claimEnd, e.invoked()); // granted before it or after: not known
+            } else if (claim.first.invoked() <= e.returned()) {
+                claim.claimEnd = Math.min(claim.claimEnd, e.invoked()); // granted before it or after: not known
             }
         }
     }
 
     private void adopted(Event e) {
-        ClaimState former = context.lives.get(e.other());
-        ClaimState known = context.lives.get(e.attempt());
+        ClaimState former = context.claims.get(e.other());
+        ClaimState known = context.claims.get(e.attempt());
         if (former == null) {
             return;
         }
@@ -333,45 +336,46 @@ final class ClaimChecks {
             adoptedAgain(known, e);
             return;
         }
-        boolean live = former.over == Long.MAX_VALUE && e.returned() < former.claimEnd;
+        boolean live = former.endedAt == Long.MAX_VALUE && e.returned() < former.claimEnd;
         // After a lost response, the heir may have taken over with its first request.
         Event earliest = known != null && known.end == End.UNKNOWN ? known.first : e;
-        boolean over = former.over <= earliest.invoked() || former.possibleEnd < earliest.invoked();
+        boolean over = former.endedAt <= earliest.invoked() || former.possibleEnd < earliest.invoked();
         boolean endedMeanwhile = !over && context.endedMeanwhile(former, earliest);
         ClaimState heir = known != null ? known : new ClaimState(e);
         if (known == null) {
-            context.lives.put(e.attempt(), heir);
+            context.claims.put(e.attempt(), heir);
             context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
         }
         switch (e.outcome()) {
             case DONE -> {
                 if (former.end == End.ADOPTED && over) {
                     context.tried(Rule.R7_3);
-                    context.find(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
+                    context.report(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
                 } else if (over) {
                     context.tried(Rule.R7_5);
-                    context.find(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
+                    context.report(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
                 } else if (endedMeanwhile) {
-                    context.triedToWait(former, e);
-                    context.find(Rule.R3_8, "an heir adopted " + former + " " + context.whileItWaited(former, e));
+                    context.countHeldUpRequest(former, e);
+                    context.report(
+                            Rule.R3_8, "an heir adopted " + former + " " + context.describeHeldUpRequest(former, e));
                 } else {
                     context.tried(Rule.R7_1);
                     if (e.token() <= former.token) {
-                        context.find(Rule.R7_1, "the heir of " + former + " got token " + e.token());
+                        context.report(Rule.R7_1, "the heir of " + former + " got token " + e.token());
                     }
                 }
                 grant(heir, e);
-                former.over = Long.MAX_VALUE;
+                former.endedAt = Long.MAX_VALUE;
                 former.endsBy(End.ADOPTED, e.invoked(), e.returned());
             }
             case REFUSED -> {
                 if (live) {
                     context.tried(Rule.R7_1);
-                    context.find(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
+                    context.report(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
                 } else if (over) {
                     context.tried(former.end == End.ADOPTED ? Rule.R7_3 : Rule.R7_5);
                 } else if (endedMeanwhile) {
-                    context.triedToWait(former, e);
+                    context.countHeldUpRequest(former, e);
                 }
                 heir.end = End.REFUSED;
                 heir.possibleEnd = e.returned();
@@ -379,25 +383,25 @@ final class ClaimChecks {
             case UNKNOWN -> {
                 former.claimEnd = Math.min(former.claimEnd, e.invoked());
                 heir.end = End.UNKNOWN;
-                heir.possibleEnd = freed(e);
+                heir.possibleEnd = latestEnd(e);
             }
         }
     }
 
     private void adoptedAgain(ClaimState heir, Event e) {
-        boolean live = heir.over == Long.MAX_VALUE && e.returned() < heir.claimEnd;
+        boolean live = heir.endedAt == Long.MAX_VALUE && e.returned() < heir.claimEnd;
         if (live) {
             context.tried(Rule.R7_2);
         }
         if (e.outcome() == Outcome.DONE) {
             if (e.token() != heir.token) {
-                context.find(Rule.R7_2, "the heir " + heir + " repeated its adopt and got token " + e.token());
+                context.report(Rule.R7_2, "the heir " + heir + " repeated its adopt and got token " + e.token());
             }
             extend(heir, e);
         } else if (live && e.outcome() == Outcome.REFUSED) {
-            context.find(Rule.R7_2, "the heir " + heir + " repeated its adopt while live and got an empty result");
+            context.report(Rule.R7_2, "the heir " + heir + " repeated its adopt while live and got an empty result");
         } else if (e.outcome() == Outcome.UNKNOWN && heir.possibleEnd >= e.invoked()) {
-            heir.possibleEnd = Math.max(heir.possibleEnd, freed(e));
+            heir.possibleEnd = Math.max(heir.possibleEnd, latestEnd(e));
         }
     }
 }

@@ -33,29 +33,29 @@ final class ClaimState {
     boolean renewed;
     End end = End.LEASE;
     /** When a call came back that ended it for good; what says that it is live after that is wrong. */
-    long over = Long.MAX_VALUE;
+    long endedAt = Long.MAX_VALUE;
 
     ClaimState(Event first) {
         this.first = first;
     }
 
-    boolean counted() {
+    boolean wasReliedOn() {
         return granted && claimStart < claimEnd;
     }
 
     /** A repeated acquire got no response: the owner may have a new claim, even if its earlier one had ended. */
     void mayHaveRestarted(long until) {
-        over = Long.MAX_VALUE;
+        endedAt = Long.MAX_VALUE;
         end = End.UNKNOWN;
         unanswered = true;
         possibleEnd = Math.max(possibleEnd, until);
     }
 
-    void endsBy(End how, long claim, long possible) {
-        claimEnd = Math.min(claimEnd, claim);
+    void endsBy(End how, long reliedUntil, long possible) {
+        claimEnd = Math.min(claimEnd, reliedUntil);
         possibleEnd = Math.min(possibleEnd, possible);
-        if (over == Long.MAX_VALUE) {
-            over = possible;
+        if (endedAt == Long.MAX_VALUE) {
+            endedAt = possible;
             end = how;
         }
     }

@@ -85,7 +85,7 @@ final class ClassArchive {
     }
 
     /** Options of any other. */
-    List<String> toUse() {
+    List<String> clientOptions() {
         return options;
     }
 

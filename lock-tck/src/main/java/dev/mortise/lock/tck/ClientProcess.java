@@ -154,7 +154,7 @@ class ClientProcess {
             client = locks;
             warmUp();
             file = opened;
-            Threads.start("looks", this::look);
+            Threads.start("looks", this::watch);
             // To be compared with the clock of the process that reads the histories.
             answer("ready " + System.nanoTime());
             for (String line = in.readLine(); line != null; line = in.readLine()) {
@@ -165,13 +165,13 @@ class ClientProcess {
     }
 
     /** The lock by which each process gets warm. */
-    static String warm(String prefix) {
+    static String warmUpLock(String prefix) {
         return prefix + "warm";
     }
 
     /** What is done for the first time takes a large part of a short lease. */
     private void warmUp() throws InterruptedException {
-        String name = warm(arguments[0]);
+        String name = warmUpLock(arguments[0]);
         for (int i = 0; i < 3; i++) {
             Held held = acquire(i, name, Duration.ZERO, new AtomicReference<>());
             if (held != null) {
@@ -186,7 +186,7 @@ class ClientProcess {
         long until = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[5]));
         while (true) {
             try {
-                return LockClient.builder(uri, options).listener(this::told).build();
+                return LockClient.builder(uri, options).listener(this::onEvent).build();
             } catch (LockStoreException e) {
                 if (System.nanoTime() > until) {
                     answer("unavailable " + base64(e.store()) + " " + base64(String.valueOf(e.getMessage())));
@@ -213,9 +213,9 @@ class ClientProcess {
     private void begin(String[] words) {
         String number = words[0];
         switch (words[1]) {
-            case "acquire" -> aside(number, () -> acquire(words));
-            case "last" -> aside(number, () -> last(words));
-            case "adopt" -> aside(number, () -> adopt(words));
+            case "acquire" -> inBackground(number, () -> acquire(words));
+            case "last" -> inBackground(number, () -> last(words));
+            case "adopt" -> inBackground(number, () -> adopt(words));
             case "finish" ->
                 pool.execute(() -> {
                     finish();
@@ -229,7 +229,7 @@ class ClientProcess {
         }
     }
 
-    private void aside(String number, Task task) {
+    private void inBackground(String number, Task task) {
         running.incrementAndGet();
         pool.execute(() -> done(number, task));
     }
@@ -486,7 +486,7 @@ class ClientProcess {
 
     // ------------------------------------------------------------------------------------------------ what it sees
 
-    private void told(LockEvent event) {
+    private void onEvent(LockEvent event) {
         if (event.kind() != LockEvent.Kind.RENEWED && event.kind() != LockEvent.Kind.UNCERTAIN) {
             return;
         }
@@ -502,20 +502,20 @@ class ClientProcess {
         }
     }
 
-    private void look() {
+    private void watch() {
         while (true) {
             long now = System.nanoTime();
             if (now - looked > lease / 4) {
                 stoodStill = now;
             }
             looked = now;
-            watched.forEach(this::look);
+            watched.forEach(this::watch);
             pause();
         }
     }
 
     /** What the client says of a lease, against what it said before. */
-    private void look(Held held) {
+    private void watch(Held held) {
         synchronized (held) {
             int renewals = held.renewals.get();
             if (held.late != 0) {

@@ -19,87 +19,87 @@ final class ExclusionChecks {
 
     void check(List<ClaimState> all) {
         List<ClaimState> held = all.stream()
-                .filter(ClaimState::counted)
+                .filter(ClaimState::wasReliedOn)
                 .sorted(Comparator.comparingLong((ClaimState l) -> l.claimStart))
                 .toList();
         ClaimState last = null;
-        for (ClaimState life : held) {
+        for (ClaimState claim : held) {
             if (last != null) {
                 context.tried(Rule.R1_1, Rule.R5_3);
-                if (life.claimStart < last.claimEnd) {
-                    context.find(
+                if (claim.claimStart < last.claimEnd) {
+                    context.report(
                             Rule.R1_1,
-                            life + " was granted " + ms(last.claimEnd - life.claimStart) + " before the deadline of "
+                            claim + " was granted " + ms(last.claimEnd - claim.claimStart) + " before the deadline of "
                                     + last);
-                    Rule cause = cause(last, life.first.invoked(), false);
+                    Rule cause = cause(last, claim.first.invoked(), false);
                     // Not what was asked of the lock, but what was done to the one before.
                     if (cause != Rule.R3_2 && context.faults.isEmpty()) {
-                        context.find(cause, life + " was granted while " + last + " was live");
+                        context.report(cause, claim + " was granted while " + last + " was live");
                     }
                 }
-                if (life.token <= last.token) {
-                    context.find(Rule.R5_3, life + " held the lock after " + last + ", but its token is not larger");
+                if (claim.token <= last.token) {
+                    context.report(Rule.R5_3, claim + " held the lock after " + last + ", but its token is not larger");
                 }
             }
-            if (last == null || life.claimEnd > last.claimEnd) {
-                last = life;
+            if (last == null || claim.claimEnd > last.claimEnd) {
+                last = claim;
             }
         }
     }
 
     /** A live claim was found to be gone. What was done to it tells which rule that breaks. */
-    void early(ClaimState life, Event seen, String what) {
+    void reportEarlyEnd(ClaimState claim, Event seen, String what) {
         if (!context.faults.isEmpty()) {
             return; // It may have been the fault. Whoever is told so counts on nothing any more.
         }
-        List<ClaimState> all = context.byName.getOrDefault(life.first.name(), List.of());
+        List<ClaimState> all = context.byName.getOrDefault(claim.first.name(), List.of());
         for (ClaimState other : all) {
-            if (other != life
+            if (other != claim
                     && other.granted
-                    && other.first.returned() >= life.claimStart
+                    && other.first.returned() >= claim.claimStart
                     && other.first.returned() <= seen.returned()) {
                 return; // It was given to another: that is told as such.
             }
         }
-        context.find(cause(life, seen.invoked(), seen.batch() > 1), what);
+        context.report(cause(claim, seen.invoked(), seen.batch() > 1), what);
     }
 
-    private Rule cause(ClaimState life, long at, boolean inBatch) {
-        long from = life.claimStart;
-        int self = life.first.attempt();
+    private Rule cause(ClaimState claim, long at, boolean inBatch) {
+        long from = claim.claimStart;
+        int self = claim.first.attempt();
         Predicate<Event> done = e -> e.returned() <= at;
-        if (context.anyBetween(from, at, done.and(on(life, Op.FOREIGN_RELEASE)))
-                || context.anyBetween(from, at, done.and(on(life, Op.RELEASE)).and(e -> e.attempt() != self))) {
+        if (context.anyBetween(from, at, done.and(on(claim, Op.FOREIGN_RELEASE)))
+                || context.anyBetween(from, at, done.and(on(claim, Op.RELEASE)).and(e -> e.attempt() != self))) {
             return Rule.R2_1;
         }
         if (context.anyBetween(
                 from,
                 at,
-                done.and(e -> !e.name().equals(life.first.name())
+                done.and(e -> !e.name().equals(claim.first.name())
                         && (e.op() == Op.RELEASE || e.op() == Op.FOREIGN_RELEASE)))) {
             return Rule.R1_3;
         }
-        if (context.anyBetween(from, at, done.and(on(life, Op.ADOPT)).and(e -> e.outcome() == Outcome.REFUSED))) {
+        if (context.anyBetween(from, at, done.and(on(claim, Op.ADOPT)).and(e -> e.outcome() == Outcome.REFUSED))) {
             return Rule.R7_3;
         }
         if (inBatch) {
             return Rule.R3_6;
         }
-        if (life.renewed && at > life.firstDeadline) {
+        if (claim.renewed && at > claim.firstDeadline) {
             return Rule.R3_7;
         }
-        return hasOlder(life) ? Rule.R3_5 : Rule.R3_2;
+        return hasOlder(claim) ? Rule.R3_5 : Rule.R3_2;
     }
 
     /** Whether its client had another claim when it was granted. */
-    boolean hasOlder(ClaimState life) {
-        for (ClaimState other : context.lives.values()) {
-            if (other != life
+    boolean hasOlder(ClaimState claim) {
+        for (ClaimState other : context.claims.values()) {
+            if (other != claim
                     && other.granted
-                    && other.first.client() == life.first.client()
-                    && !other.first.name().equals(life.first.name())
-                    && other.first.returned() < life.first.invoked()
-                    && other.possibleEnd > life.first.invoked()) {
+                    && other.first.client() == claim.first.client()
+                    && !other.first.name().equals(claim.first.name())
+                    && other.first.returned() < claim.first.invoked()
+                    && other.possibleEnd > claim.first.invoked()) {
                 return true;
             }
         }

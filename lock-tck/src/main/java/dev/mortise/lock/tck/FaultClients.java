@@ -27,27 +27,27 @@ import org.jspecify.annotations.Nullable;
  */
 final class FaultClients {
     final Recorder recorder = new Recorder();
-    final ConcurrentLinkedQueue<Try> tries = new ConcurrentLinkedQueue<>();
+    final ConcurrentLinkedQueue<ClaimAttempt> tries = new ConcurrentLinkedQueue<>();
     final String prefix;
     final Duration shortLease;
     final Duration longLease;
     private final Store store;
     private final Delays delays;
     private final Map<String, Resource> resources = new HashMap<>();
-    private final Set<Recorder.Client> silent = new HashSet<>();
+    private final Set<Recorder.Client> unresponsive = new HashSet<>();
     private final List<LockBackend> open = new ArrayList<>();
 
     /** An attempt by one of the clients. */
-    static final class Try {
+    static final class ClaimAttempt {
         final Recorder.Client client;
         final Claim claim;
         volatile @Nullable Grant grant;
         volatile boolean unanswered;
         volatile boolean acknowledged;
         volatile long released;
-        volatile boolean leftToItself;
+        volatile boolean abandoned;
 
-        Try(Recorder.Client client, Claim claim) {
+        ClaimAttempt(Recorder.Client client, Claim claim) {
             this.client = client;
             this.claim = claim;
         }
@@ -69,7 +69,7 @@ final class FaultClients {
         return recorder.of(client, number);
     }
 
-    Recorder.@Nullable Client connectIfItCan() {
+    Recorder.@Nullable Client tryConnect() {
         try {
             return connect(6);
         } catch (RuntimeException e) {
@@ -78,7 +78,7 @@ final class FaultClients {
     }
 
     /** A client of a store that is well, which a busy machine may keep from answering at once. */
-    Recorder.Client connectWhenWell(int number) throws InterruptedException {
+    Recorder.Client connectWithRetries(int number) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
             try {
@@ -92,9 +92,9 @@ final class FaultClients {
         }
     }
 
-    Recorder.@Nullable Client later() throws InterruptedException {
+    Recorder.@Nullable Client connectAfterFault() throws InterruptedException {
         try {
-            return connectWhenWell(7);
+            return connectWithRetries(7);
         } catch (RuntimeException e) {
             broken(
                     Rule.R6_4,
@@ -115,22 +115,23 @@ final class FaultClients {
         return Claim.of(prefix + name, "tck~" + UUID.randomUUID(), lease);
     }
 
-    Try acquire(Recorder.Client client, String name, Duration lease) throws InterruptedException {
+    ClaimAttempt acquire(Recorder.Client client, String name, Duration lease) throws InterruptedException {
         return acquire(client, name, lease, Duration.ZERO);
     }
 
-    Try acquire(Recorder.Client client, String name, Duration lease, Duration patience) throws InterruptedException {
-        return acquire(new Try(client, claim(name, lease)), patience);
+    ClaimAttempt acquire(Recorder.Client client, String name, Duration lease, Duration patience)
+            throws InterruptedException {
+        return acquire(new ClaimAttempt(client, claim(name, lease)), patience);
     }
 
     /** Nobody ever renews or releases it. */
-    Try leave(Recorder.Client client, String name) throws InterruptedException {
-        Try made = new Try(client, claim(name, shortLease));
-        made.leftToItself = true;
+    ClaimAttempt abandon(Recorder.Client client, String name) throws InterruptedException {
+        ClaimAttempt made = new ClaimAttempt(client, claim(name, shortLease));
+        made.abandoned = true;
         return acquire(made, Duration.ZERO);
     }
 
-    Try acquire(Try made, Duration patience) throws InterruptedException {
+    ClaimAttempt acquire(ClaimAttempt made, Duration patience) throws InterruptedException {
         tries.add(made);
         try {
             Attempt attempt = made.client.acquire(made.claim, patience);
@@ -146,39 +147,39 @@ final class FaultClients {
         return made;
     }
 
-    void renew(Recorder.Client client, Try of) {
-        Grant grant = of.grant;
+    void renew(Recorder.Client client, ClaimAttempt target) {
+        Grant grant = target.grant;
         if (grant == null) {
             return;
         }
         try {
             Renewal renewal = client.renew(List.of(grant));
             if (!renewal.live().isEmpty()) {
-                of.grant = renewal.live().get(0);
+                target.grant = renewal.live().get(0);
             }
         } catch (RuntimeException e) {
             // It is in the history.
         }
     }
 
-    boolean release(Try of) {
+    boolean release(ClaimAttempt target) {
         try {
             long asked = System.nanoTime();
-            of.client.release(of.claim);
-            of.released = asked;
-            of.acknowledged = true;
+            target.client.release(target.claim);
+            target.released = asked;
+            target.acknowledged = true;
             return true;
         } catch (RuntimeException e) {
             return false;
         }
     }
 
-    void adopt(Recorder.Client client, Try former) {
+    void adopt(Recorder.Client client, ClaimAttempt former) {
         Grant held = former.grant;
         if (held == null) {
             return;
         }
-        Try heir = new Try(client, claim(former.claim.name().substring(prefix.length()), longLease));
+        ClaimAttempt heir = new ClaimAttempt(client, claim(former.claim.name().substring(prefix.length()), longLease));
         tries.add(heir);
         try {
             heir.grant = client.adopt(held, heir.claim).orElse(null);
@@ -187,22 +188,28 @@ final class FaultClients {
         }
     }
 
-    void write(Try of) {
-        access(of, Op.READ);
-        access(of, Op.WRITE);
+    void write(ClaimAttempt target) {
+        access(target, Op.READ);
+        access(target, Op.WRITE);
     }
 
     /** The resource is written to under whatever was granted once, also when that is over: that is what tokens are for. */
-    void access(Try of, Op op) {
-        Grant grant = of.grant;
+    void access(ClaimAttempt target, Op op) {
+        Grant grant = target.grant;
         if (grant == null) {
             return;
         }
         synchronized (resources) {
-            Resource resource = resources.computeIfAbsent(of.claim.name(), n -> new Resource());
+            Resource resource = resources.computeIfAbsent(target.claim.name(), n -> new Resource());
             long now = System.nanoTime();
             Event asked = Event.of(
-                            of.client.number, recorder.number(of.claim), of.claim.name(), op, Outcome.REFUSED, now, now)
+                            target.client.number,
+                            recorder.number(target.claim),
+                            target.claim.name(),
+                            op,
+                            Outcome.REFUSED,
+                            now,
+                            now)
                     .granted(grant.token(), 0, 0);
             Event event = op == Op.READ ? resource.read(asked) : resource.write(asked);
             if (event != null) {
@@ -211,19 +218,19 @@ final class FaultClients {
         }
     }
 
-    void untilAcknowledged(Try of) throws InterruptedException {
-        if (silent.contains(of.client)) {
+    void releaseUntilAcknowledged(ClaimAttempt target) throws InterruptedException {
+        if (unresponsive.contains(target.client)) {
             return; // That has been told.
         }
         long until = System.nanoTime() + delays.longest().toNanos();
-        while (!release(of)) {
+        while (!release(target)) {
             if (System.nanoTime() > until) {
                 broken(
                         Rule.R6_4,
-                        "client " + of.client.number
+                        "client " + target.client.number
                                 + ", which connected before the fault, got no response to a release within "
                                 + delays.longest() + " after the fault ended");
-                silent.add(of.client);
+                unresponsive.add(target.client);
                 return;
             }
             TimeUnit.MILLISECONDS.sleep(20);

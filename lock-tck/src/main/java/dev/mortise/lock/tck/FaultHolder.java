@@ -18,8 +18,8 @@ final class FaultHolder {
     private final Recorder.Client client;
     private final LockClient locks;
     private final Lease lease;
-    private final CountDownLatch told = new CountDownLatch(1);
-    private final Thread looks;
+    private final CountDownLatch lossReported = new CountDownLatch(1);
+    private final Thread watcher;
     private volatile boolean done;
 
     FaultHolder(
@@ -34,8 +34,8 @@ final class FaultHolder {
                 .callTimeout(length.dividedBy(4))
                 .build();
         lease = acquire();
-        lease.onLoss(loss -> told.countDown());
-        looks = threads.start(this::look);
+        lease.onLoss(loss -> lossReported.countDown());
+        watcher = threads.start(this::watch);
     }
 
     /** On a busy machine a call may have no answer, also of a store that is well. */
@@ -54,7 +54,7 @@ final class FaultHolder {
         }
     }
 
-    private void look() throws InterruptedException {
+    private void watch() throws InterruptedException {
         while (!done) {
             long now = System.nanoTime();
             boolean held = lease.isHeld();
@@ -76,7 +76,7 @@ final class FaultHolder {
     }
 
     /** As long as it takes for the lease to be over, if nobody answers. */
-    void untilItsEnd(Fault fault) throws InterruptedException {
+    void awaitLeaseEnd(Fault fault) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (lease.isHeld() && System.nanoTime() - until < 0) {
             TimeUnit.MILLISECONDS.sleep(5);
@@ -94,8 +94,8 @@ final class FaultHolder {
     void end() throws InterruptedException {
         boolean held = lease.isHeld();
         done = true;
-        looks.join();
-        if (!held && !told.await(delays.longest().toNanos(), TimeUnit.NANOSECONDS)) {
+        watcher.join();
+        if (!held && !lossReported.await(delays.longest().toNanos(), TimeUnit.NANOSECONDS)) {
             clients.broken(
                     Rule.R6_8, "the holder's lease had ended, but onLoss was not called within " + delays.longest());
         }

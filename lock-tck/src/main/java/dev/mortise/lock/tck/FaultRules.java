@@ -87,7 +87,7 @@ final class FaultRules {
     }
 
     /** Why a rule was not put to the test. */
-    String unseen(Rule rule) {
+    String skipReason(Rule rule) {
         if (!settings.alone()) {
             return "faults are not injected into a shared store; not tested: " + notTested.keySet();
         }
@@ -227,7 +227,7 @@ final class FaultRules {
         }
         String prefix = settings.prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
         History history = playWithMarks(fault, prefix);
-        Set<StoreEvent> befell = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
+        Set<StoreEvent> occurred = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
         List<Event> events = history.events();
         for (Finding finding : history.seen()) {
             // The stream and the load would hide what it is about.
@@ -251,9 +251,9 @@ final class FaultRules {
                     guarantees.quarantines(),
                     forgets(guarantees),
                     FaultRun.grace(settings.delays()));
-            count(verdict, befell);
+            count(verdict, occurred);
             for (Finding finding : verdict.findings()) {
-                Rule rule = FaultTable.underOneFault(finding.rule(), befell, guarantees);
+                Rule rule = FaultTable.underOneFault(finding.rule(), occurred, guarantees);
                 if (rule != null) {
                     boolean late =
                             rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-" + UNDONE + "\\d");
@@ -261,8 +261,8 @@ final class FaultRules {
                 }
             }
             if (fault != null) {
-                boolean two = !exclusion && isBroken(verdict, befell, Rule.R1_1);
-                boolean smaller = !tokens && isBroken(verdict, befell, Rule.R5_1, Rule.R5_2);
+                boolean two = !exclusion && isBroken(verdict, occurred, Rule.R1_1);
+                boolean smaller = !tokens && isBroken(verdict, occurred, Rule.R5_1, Rule.R5_2);
                 if (two || smaller) {
                     show(fault, part, verdict, two, smaller);
                 }
@@ -281,13 +281,13 @@ final class FaultRules {
     }
 
     private History playWithMarks(@Nullable Fault fault, String prefix) throws Exception {
-        FaultRun ordeal = new FaultRun(store, guarantees, settings.delays(), fault, prefix);
+        FaultRun run = new FaultRun(store, guarantees, settings.delays(), fault, prefix);
         if (!settings.asked().contains(Rule.R9_6) || !MarkWatch.applies(guarantees, fault)) {
-            return ordeal.play();
+            return run.play();
         }
         try (MarkWatch marks = new MarkWatch(store, guarantees, settings.delays(), prefix)) {
             marks.start();
-            History history = ordeal.play();
+            History history = run.play();
             String seen = marks.verify();
             tries.merge(Rule.R9_6, marks.tries(), Integer::sum);
             if (seen != null) {
@@ -298,9 +298,9 @@ final class FaultRules {
         }
     }
 
-    private void count(Verdict verdict, Set<StoreEvent> befell) {
+    private void count(Verdict verdict, Set<StoreEvent> occurred) {
         for (Rule rule : List.of(Rule.R1_1, Rule.R5_2, Rule.R5_6)) {
-            Rule means = FaultTable.underOneFault(rule, befell, guarantees);
+            Rule means = FaultTable.underOneFault(rule, occurred, guarantees);
             int many = verdict.tries().getOrDefault(rule, 0);
             if (means != null && many > 0) {
                 tries.merge(means, many, Integer::sum);
@@ -312,9 +312,9 @@ final class FaultRules {
         found.putIfAbsent(finding.rule(), new Found(origin, finding, history));
     }
 
-    private boolean isBroken(Verdict verdict, Set<StoreEvent> befell, Rule... rules) {
+    private boolean isBroken(Verdict verdict, Set<StoreEvent> occurred, Rule... rules) {
         for (Rule rule : rules) {
-            if (verdict.breaks(rule) && FaultTable.underOneFault(rule, befell, guarantees) == null) {
+            if (verdict.breaks(rule) && FaultTable.underOneFault(rule, occurred, guarantees) == null) {
                 return true;
             }
         }

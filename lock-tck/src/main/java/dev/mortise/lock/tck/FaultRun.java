@@ -20,7 +20,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Event.Op;
 import dev.mortise.lock.tck.Event.Outcome;
-import dev.mortise.lock.tck.FaultClients.Try;
+import dev.mortise.lock.tck.FaultClients.ClaimAttempt;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
@@ -43,7 +43,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class FaultRun {
     /** While one of these lasts the store gives no answer to anybody. */
-    private static final Set<Fault> SILENT =
+    private static final Set<Fault> BLOCK_RESPONSES =
             EnumSet.of(Fault.NETWORK_GONE, Fault.REPLIES_LOST, Fault.SERVER_STOPPED, Fault.SERVER_KILLED);
 
     /** The library's. */
@@ -57,9 +57,9 @@ final class FaultRun {
     private final FaultClients clients;
     private final FaultThreads threads;
     private final FaultWorkloads workloads;
-    private long begun;
+    private long faultBegan;
     private long closing;
-    private volatile long over;
+    private volatile long faultEnded;
 
     /** @param fault null for the crash of a client, which needs no help of the store's */
     FaultRun(Store store, Guarantees guarantees, Delays delays, @Nullable Fault fault, String prefix) {
@@ -82,12 +82,12 @@ final class FaultRun {
     History play() throws Exception {
         Recorder.Client[] before = new Recorder.Client[5];
         Parallel.run(IntStream.range(0, before.length)
-                .<Parallel.Task>mapToObj(number -> () -> before[number] = clients.connectWhenWell(number))
+                .<Parallel.Task>mapToObj(number -> () -> before[number] = clients.connectWithRetries(number))
                 .toList());
         Level level = LOG.getLevel();
         LOG.setLevel(Level.OFF); // That nobody answers is what this is about.
         try {
-            new Played(before).play();
+            new Sequence(before).play();
         } finally {
             LOG.setLevel(level);
             workloads.stopLoad();
@@ -99,35 +99,35 @@ final class FaultRun {
     }
 
     /** With the clients that were there before. */
-    private final class Played {
+    private final class Sequence {
         private final Recorder.Client one;
         private final Recorder.Client two;
         private final Recorder.Client three;
-        private final Recorder.Client engines;
+        private final Recorder.Client holderClient;
         private final Recorder.Client waits;
         private final List<Thread> during = new ArrayList<>();
-        private volatile Recorder.@Nullable Client comer;
-        private @Nullable Thread comes;
-        private boolean late;
+        private volatile Recorder.@Nullable Client newcomer;
+        private @Nullable Thread newcomerThread;
+        private boolean tooLate;
 
-        Played(Recorder.Client[] before) {
+        Sequence(Recorder.Client[] before) {
             one = before[0];
             two = before[1];
             three = before[2];
-            engines = before[3];
+            holderClient = before[3];
             waits = before[4];
         }
 
         void play() throws Exception {
-            Try held = clients.acquire(one, HELD, clients.longLease);
-            Try renewed = clients.acquire(one, RENEWED, clients.longLease);
-            Try released = clients.acquire(two, RELEASED, clients.longLease);
-            Try handedOver = clients.acquire(two, HANDED_OVER, clients.longLease);
-            clients.leave(one, ABANDONED_BEFORE);
-            Try waitedFor = clients.acquire(one, AWAITED, clients.longLease);
+            ClaimAttempt held = clients.acquire(one, HELD, clients.longLease);
+            ClaimAttempt renewed = clients.acquire(one, RENEWED, clients.longLease);
+            ClaimAttempt released = clients.acquire(two, RELEASED, clients.longLease);
+            ClaimAttempt handedOver = clients.acquire(two, HANDED_OVER, clients.longLease);
+            clients.abandon(one, ABANDONED_BEFORE);
+            ClaimAttempt waitedFor = clients.acquire(one, AWAITED, clients.longLease);
             clients.write(held);
             Thread waiter = threads.start(() -> workloads.waitFor(AWAITED, waits));
-            FaultHolder holder = new FaultHolder(engines, clients, threads, guarantees, delays);
+            FaultHolder holder = new FaultHolder(holderClient, clients, threads, guarantees, delays);
             Thread contender = threads.start(() -> workloads.contend(WATCHED, two));
             List<Thread> load =
                     List.of(threads.start(() -> workloads.load(two)), threads.start(() -> workloads.load(three)));
@@ -141,52 +141,52 @@ final class FaultRun {
 
             long from = System.nanoTime();
             AutoCloseable end = begin();
-            begun = System.nanoTime();
+            faultBegan = System.nanoTime();
             try {
                 workloads.stopStream();
-                during(released, renewed, handedOver);
-                if (fault != null && isSilence()) {
-                    holder.untilItsEnd(fault);
+                startCallsDuringFault(released, renewed, handedOver);
+                if (fault != null && blocksResponses()) {
+                    holder.awaitLeaseEnd(fault);
                 }
-                threads.ended(during, "during the fault");
+                threads.awaitEnd(during, "during the fault");
             } finally {
                 closing = System.nanoTime();
                 close(end);
-                over = System.nanoTime();
-                clients.recorder.history.add(Event.of(-1, -1, name(fault), Op.FAULT, Outcome.DONE, from, over));
+                faultEnded = System.nanoTime();
+                clients.recorder.history.add(Event.of(-1, -1, name(fault), Op.FAULT, Outcome.DONE, from, faultEnded));
             }
-            threads.ended(List.of(stream), "after the fault had ended");
-            lies();
-            tooLate();
+            threads.awaitEnd(List.of(stream), "after the fault had ended");
+            checkNoResponses();
+            awaitNewcomer();
 
-            Recorder.Client after = clients.later();
+            Recorder.Client after = clients.connectAfterFault();
             if (after == null) {
                 return;
             }
-            stillHeld(after);
+            checkStillHeld(after);
             clients.renew(one, renewed);
             clients.renew(one, held);
             clients.access(held, Op.WRITE);
             clients.access(renewed, Op.WRITE);
             workloads.stopLoad();
-            threads.ended(load, "after the fault had ended");
-            threads.ended(List.of(contender), "after the fault had ended");
-            clients.untilAcknowledged(waitedFor);
-            waited(waiter);
+            threads.awaitEnd(load, "after the fault had ended");
+            threads.awaitEnd(List.of(contender), "after the fault had ended");
+            clients.releaseUntilAcknowledged(waitedFor);
+            checkWaiter(waiter);
             holder.end();
             cleanUp();
-            hadAgain(after);
+            checkAvailableAgain(after);
         }
 
         /** Calls of all kinds at a time, each on a thread of its own: it may hang. */
-        private void during(Try released, Try renewed, Try handedOver) {
+        private void startCallsDuringFault(ClaimAttempt released, ClaimAttempt renewed, ClaimAttempt handedOver) {
             during.add(threads.start(() -> clients.renew(one, renewed)));
             during.add(threads.start(() -> clients.release(released)));
             if (guarantees.outlivesClient()) {
                 during.add(threads.start(() -> clients.adopt(one, handedOver)));
             }
             Thread first = threads.start(() -> {
-                Try made = clients.acquire(three, ACQUIRED, clients.longLease);
+                ClaimAttempt made = clients.acquire(three, ACQUIRED, clients.longLease);
                 clients.write(made);
             });
             during.add(first);
@@ -200,20 +200,20 @@ final class FaultRun {
             // May be under way still when it is undone, and arrive after that. One of each client, because it takes
             // one that need not ask the store for anything else first.
             for (Recorder.Client each : List.of(one, two, three)) {
-                during.add(threads.start(() -> clients.release(clients.leave(each, UNDONE + each.number))));
+                during.add(threads.start(() -> clients.release(clients.abandon(each, UNDONE + each.number))));
             }
-            during.add(threads.start(() -> clients.leave(three, ABANDONED_DURING)));
+            during.add(threads.start(() -> clients.abandon(three, ABANDONED_DURING)));
             // A client that comes now. How long it takes to connect is the Store's business.
-            comes = threads.start(() -> {
-                Recorder.Client client = clients.connectIfItCan();
+            newcomerThread = threads.start(() -> {
+                Recorder.Client client = clients.tryConnect();
                 synchronized (this) {
-                    if (client == null || late) {
+                    if (client == null || tooLate) {
                         return;
                     }
-                    comer = client;
+                    newcomer = client;
                 }
                 first.join();
-                Try second = clients.acquire(client, ACQUIRED, clients.longLease);
+                ClaimAttempt second = clients.acquire(client, ACQUIRED, clients.longLease);
                 clients.write(second);
                 if (!second.unanswered && !clients.acquire(client, HELD, clients.longLease).unanswered) {
                     clients.acquire(client, ACQUIRED_SHORT, clients.shortLease);
@@ -222,24 +222,24 @@ final class FaultRun {
         }
 
         /** One that came during a fault has done by now what it came for, or does nothing any more. */
-        private void tooLate() throws InterruptedException {
-            Thread coming = comes;
+        private void awaitNewcomer() throws InterruptedException {
+            Thread coming = newcomerThread;
             if (coming == null) {
                 return;
             }
             coming.join(delays.longest().toMillis());
             synchronized (this) {
-                late = true;
+                tooLate = true;
             }
-            if (comer != null) {
-                threads.ended(List.of(coming), "after the fault had ended");
+            if (newcomer != null) {
+                threads.awaitEnd(List.of(coming), "after the fault had ended");
             }
         }
 
         /** Whether what was granted before is still known: a client that has never held anything asks. */
-        private void stillHeld(Recorder.Client after) throws Exception {
+        private void checkStillHeld(Recorder.Client after) throws Exception {
             Set<String> names = new LinkedHashSet<>(List.of(HELD, RENEWED, RELEASED, HANDED_OVER, ACQUIRED));
-            for (Try each : clients.tries) {
+            for (ClaimAttempt each : clients.tries) {
                 String name = each.claim.name().substring(prefix.length());
                 if (name.startsWith(STREAM)) {
                     names.add(name);
@@ -249,7 +249,7 @@ final class FaultRun {
                 clients.write(clients.acquire(after, name, clients.longLease));
             }
             // Late writes of those who still count on it.
-            for (Try each : clients.tries) {
+            for (ClaimAttempt each : clients.tries) {
                 if (each.client != after && names.contains(each.claim.name().substring(prefix.length()))) {
                     clients.access(each, Op.WRITE);
                 }
@@ -259,7 +259,7 @@ final class FaultRun {
         /**
          * Where a claim may be gone without a word, as by a clock that steps, a waiter may sleep for the rest that it was told.
          */
-        private void waited(Thread waiter) throws InterruptedException {
+        private void checkWaiter(Thread waiter) throws InterruptedException {
             boolean promised = fault == null || guarantees.exclusionSurvives().contains(fault.event());
             Duration most = promised
                     ? guarantees
@@ -281,16 +281,16 @@ final class FaultRun {
 
         /** Everything is given back, and each client answers. */
         private void cleanUp() throws InterruptedException {
-            for (Try each : clients.tries) {
+            for (ClaimAttempt each : clients.tries) {
                 boolean past = each.acknowledged
-                        && (each.released > over || each.claim.lease().equals(clients.shortLease));
-                if (!each.leftToItself && !past && each.client != engines) {
-                    clients.untilAcknowledged(each);
+                        && (each.released > faultEnded || each.claim.lease().equals(clients.shortLease));
+                if (!each.abandoned && !past && each.client != holderClient) {
+                    clients.releaseUntilAcknowledged(each);
                 }
             }
         }
 
-        private void hadAgain(Recorder.Client after) throws Exception {
+        private void checkAvailableAgain(Recorder.Client after) throws Exception {
             List<String> names = new ArrayList<>(List.of(
                     HELD,
                     RENEWED,
@@ -306,14 +306,14 @@ final class FaultRun {
                     UNDONE + 1,
                     UNDONE + 2,
                     STREAM + 0));
-            if (!stepsForGood()) {
+            if (!isClockStep()) {
                 names.addAll(List.of(ABANDONED_BEFORE, ABANDONED_DURING, CRASHED));
             }
-            Recorder.Client came = comer;
+            Recorder.Client came = newcomer;
             for (String name : names) {
                 boolean all = name.equals(HELD) || name.equals(WARM_UP);
                 for (Recorder.Client client : all ? List.of(after, one, came == null ? two : came) : List.of(after)) {
-                    Try made = untilGranted(client, name);
+                    ClaimAttempt made = untilGranted(client, name);
                     if (made.grant == null) {
                         return; // One tells enough, and takes long.
                     }
@@ -327,7 +327,7 @@ final class FaultRun {
      * What a wall clock has granted while it was ahead can last as long as it was: exclusion that survives a step says that
      * nobody else gets in, and not how soon somebody does.
      */
-    private boolean stepsForGood() {
+    private boolean isClockStep() {
         return fault != null && fault.event() == StoreEvent.STORE_CLOCK_STEP;
     }
 
@@ -338,8 +338,8 @@ final class FaultRun {
                 : fault.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
-    private boolean isSilence() {
-        return fault != null && SILENT.contains(fault);
+    private boolean blocksResponses() {
+        return fault != null && BLOCK_RESPONSES.contains(fault);
     }
 
     private AutoCloseable begin() throws Exception {
@@ -350,11 +350,11 @@ final class FaultRun {
                 throw new IllegalStateException("Faults.begin(" + fault + ") threw", e);
             }
         }
-        Recorder.Client crashing = clients.connectWhenWell(5);
-        Try held = clients.leave(crashing, CRASHED);
+        Recorder.Client crashing = clients.connectWithRetries(5);
+        ClaimAttempt held = clients.abandon(crashing, CRASHED);
         threads.start(() -> {
-            Try waits = new Try(crashing, clients.claim(HELD, clients.shortLease));
-            waits.leftToItself = true;
+            ClaimAttempt waits = new ClaimAttempt(crashing, clients.claim(HELD, clients.shortLease));
+            waits.abandoned = true;
             clients.acquire(waits, delays.longest());
         });
         TimeUnit.NANOSECONDS.sleep(clients.shortLease.toNanos() / 4);
@@ -380,12 +380,12 @@ final class FaultRun {
     }
 
     /** Answers that came while no answer could come. */
-    private void lies() {
-        if (!isSilence()) {
+    private void checkNoResponses() {
+        if (!blocksResponses()) {
             return;
         }
         for (Event e : clients.recorder.history.events()) {
-            boolean within = e.client() >= 0 && e.invoked() >= begun && e.returned() <= closing;
+            boolean within = e.client() >= 0 && e.invoked() >= faultBegan && e.returned() <= closing;
             String asked = e.name().substring(Math.min(prefix.length(), e.name().length()));
             boolean fresh = asked.startsWith(UNDONE) || asked.equals(ABANDONED_DURING);
             boolean answered =
@@ -401,13 +401,13 @@ final class FaultRun {
         }
     }
 
-    private Try untilGranted(Recorder.Client client, String name) throws InterruptedException {
-        long until = over
+    private ClaimAttempt untilGranted(Recorder.Client client, String name) throws InterruptedException {
+        long until = faultEnded
                 + guarantees.freedWithin(clients.shortLease).toNanos()
                 + grace(delays).toNanos()
                 + delays.longest().toNanos();
         for (long pause = 5; ; pause = Math.min(100, 2 * pause)) {
-            Try made = clients.acquire(client, name, clients.shortLease);
+            ClaimAttempt made = clients.acquire(client, name, clients.shortLease);
             if (made.grant != null) {
                 return made;
             }
@@ -420,7 +420,8 @@ final class FaultRun {
                         late ? Rule.R7_10 : Rule.R6_4,
                         name,
                         "client " + client.number + " did not get lock " + name + " within "
-                                + Duration.ofNanos(System.nanoTime() - over).toMillis() + " ms after the fault ended: "
+                                + Duration.ofNanos(System.nanoTime() - faultEnded)
+                                        .toMillis() + " ms after the fault ended: "
                                 + (made.unanswered
                                         ? "no response"
                                         : "refused, although the lock no longer has a holder"));

@@ -38,7 +38,7 @@ final class FaultThreads {
     }
 
     /** Waits for these; one that is in a call which should have ended long ago is told of, once, and left behind. */
-    void ended(List<Thread> some, String when) throws InterruptedException {
+    void awaitEnd(List<Thread> some, String when) throws InterruptedException {
         for (Thread thread : some) {
             while (thread.isAlive()) {
                 thread.join(20);

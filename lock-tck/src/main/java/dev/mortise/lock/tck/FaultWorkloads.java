@@ -4,7 +4,7 @@ import static dev.mortise.lock.tck.FaultLocks.LOAD;
 import static dev.mortise.lock.tck.FaultLocks.STREAM;
 
 import dev.mortise.lock.tck.Event.Op;
-import dev.mortise.lock.tck.FaultClients.Try;
+import dev.mortise.lock.tck.FaultClients.ClaimAttempt;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
@@ -35,7 +35,7 @@ final class FaultWorkloads {
     /** Two clients that take one lock in turn, and do with the resource what it is for. */
     void load(Recorder.Client client) throws InterruptedException {
         for (int i = 0; !stopLoad; i++) {
-            Try made = clients.acquire(client, LOAD, clients.shortLease);
+            ClaimAttempt made = clients.acquire(client, LOAD, clients.shortLease);
             if (made.grant != null) {
                 clients.access(made, Op.READ);
                 TimeUnit.MILLISECONDS.sleep(1 + i % 3);
@@ -63,7 +63,7 @@ final class FaultWorkloads {
     /** Waits as a client does: again and again, with a new owner, until it is granted. */
     void waitFor(String name, Recorder.Client client) throws InterruptedException {
         while (true) {
-            Try made = clients.acquire(
+            ClaimAttempt made = clients.acquire(
                     client, name, clients.shortLease, delays.longest().multipliedBy(2));
             if (made.grant != null || made.unanswered) {
                 clients.release(made);
@@ -78,7 +78,7 @@ final class FaultWorkloads {
     /** Somebody who wants what a holder with an engine has. */
     void contend(String name, Recorder.Client client) throws InterruptedException {
         while (!stopLoad) {
-            Try made = clients.acquire(client, name, clients.shortLease);
+            ClaimAttempt made = clients.acquire(client, name, clients.shortLease);
             if (made.grant != null || made.unanswered) {
                 clients.release(made);
             }

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 final class Findings {
     private final Map<Rule, Failure> failures = new EnumMap<>(Rule.class);
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
-    private final Set<Rule> told = EnumSet.noneOf(Rule.class);
+    private final Set<Rule> printed = EnumSet.noneOf(Rule.class);
     private final Map<Op, Map<Outcome, Integer>> answers = new EnumMap<>(Op.class);
     private final Map<Op, String> unanswered = new EnumMap<>(Op.class);
     private final Set<String> processNames = new LinkedHashSet<>();
@@ -124,7 +124,7 @@ final class Findings {
     }
 
     /** Describes an operation for which more than a fifth of the calls got no response; null if there is none. */
-    synchronized @Nullable String silence() {
+    synchronized @Nullable String describeMissingResponses() {
         for (Map.Entry<Op, Map<Outcome, Integer>> each : answers.entrySet()) {
             Map<Outcome, Integer> many = each.getValue();
             int unknown = many.getOrDefault(Outcome.UNKNOWN, 0);
@@ -141,7 +141,7 @@ final class Findings {
     /** Prints the failures found since the last call, for long runs. */
     synchronized void printNewFailures(Progress progress) {
         failures.forEach((rule, failure) -> {
-            if (told.add(rule)) {
+            if (printed.add(rule)) {
                 progress.print("rule " + rule.number() + ", "
                         + failure.scenario().origin() + ": " + failure.finding().what() + " ["
                         + failure.scenario().text() + "]");

@@ -110,7 +110,7 @@ final class Kit implements AutoCloseable {
             return FeatureRules.judge(rule, store, settings, guarantees());
         }
         if (LostResponseRules.has(rule) && !isTriedByScenarios(rule)) {
-            return judgeUnanswered(rule);
+            return judgeLostResponses(rule);
         }
         int tried = 0;
         if (runner.waitsMostly()) {
@@ -118,7 +118,7 @@ final class Kit implements AutoCloseable {
         }
         if (BasicRules.has(rule)) {
             tried++;
-            String seen = runner.directed(rule);
+            String seen = runner.runBasicTest(rule);
             if (seen != null) {
                 return RuleResult.failed(rule, tried, seen);
             }
@@ -130,12 +130,12 @@ final class Kit implements AutoCloseable {
             return failed(failure, tried);
         }
         if (rule == Rule.R0_4) {
-            String seen = findings.silence();
+            String seen = findings.describeMissingResponses();
             if (seen != null) {
                 return RuleResult.failed(rule, tried, seen);
             }
         }
-        return tried == 0 ? RuleResult.skipped(rule, unseen(rule)) : RuleResult.passed(rule, tried);
+        return tried == 0 ? RuleResult.skipped(rule, skipReason(rule)) : RuleResult.passed(rule, tried);
     }
 
     /** Scenarios lose single responses, which tests rule 7.6 only if the backend does not resend. */
@@ -155,7 +155,7 @@ final class Kit implements AutoCloseable {
         return RoutineRules.judge(rule, store, settings, guarantees());
     }
 
-    private RuleResult judgeUnanswered(Rule rule) throws Exception {
+    private RuleResult judgeLostResponses(Rule rule) throws Exception {
         LostResponseRules.Tried tried = LostResponseRules.test(rule, store, settings, guarantees());
         if (tried.seen() != null) {
             Scenario scenario = new Scenario("a dedicated test; see LostResponseRules.java", List.of());
@@ -165,7 +165,7 @@ final class Kit implements AutoCloseable {
                     tried.tries());
         }
         return tried.tries() == 0
-                ? RuleResult.skipped(rule, LostResponseRules.unseen(rule, store))
+                ? RuleResult.skipped(rule, LostResponseRules.skipReason(rule, store))
                 : RuleResult.passed(rule, tried.tries());
     }
 
@@ -186,7 +186,7 @@ final class Kit implements AutoCloseable {
         if (byProcesses != null) {
             return failed(byProcesses, tried);
         }
-        return tried == 0 ? RuleResult.skipped(rule, run.unseen(rule)) : RuleResult.passed(rule, tried);
+        return tried == 0 ? RuleResult.skipped(rule, run.skipReason(rule)) : RuleResult.passed(rule, tried);
     }
 
     private FaultRules faultRules() throws Exception {
@@ -222,7 +222,7 @@ final class Kit implements AutoCloseable {
         return run;
     }
 
-    private String unseen(Rule rule) {
+    private String skipReason(Rule rule) {
         boolean faults = store.faults().isPresent();
         if (rule.scope == Rule.Scope.FAULTS && !faults) {
             return "this test setup cannot delay responses";

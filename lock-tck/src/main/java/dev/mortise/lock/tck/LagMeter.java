@@ -17,7 +17,7 @@ final class LagMeter implements AutoCloseable {
     private static final int HANDS = 4;
 
     private final Deque<Late> all = new ArrayDeque<>();
-    private final Thread thread = Threads.daemon("lock-tck-lag", this::look);
+    private final Thread thread = Threads.daemon("lock-tck-lag", this::measure);
 
     private record Late(long when, long by) {}
 
@@ -25,7 +25,7 @@ final class LagMeter implements AutoCloseable {
         thread.start();
     }
 
-    private void look() {
+    private void measure() {
         try {
             while (true) {
                 long before = System.nanoTime();

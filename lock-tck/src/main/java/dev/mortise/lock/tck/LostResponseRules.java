@@ -62,7 +62,7 @@ final class LostResponseRules {
     private int tries;
 
     private interface Test {
-        void run(LostResponseRules kit) throws Exception;
+        void run(LostResponseRules rules) throws Exception;
     }
 
     /**
@@ -88,7 +88,7 @@ final class LostResponseRules {
     }
 
     /** Why a rule could not be shown. */
-    static String unseen(Rule rule, Store store) {
+    static String skipReason(Rule rule, Store store) {
         if (rule == Rule.R7_12) {
             return "this test setup cannot inject " + Fault.CONNECTIONS_BROKEN;
         }
@@ -136,14 +136,14 @@ final class LostResponseRules {
 
     /** For backends that recover from one lost response: drops every response until the acquire fails. */
     private void acquisition() throws Exception {
-        if (!canLoseAll()) {
+        if (!canDropAll()) {
             return;
         }
-        Recorder.Client client = impatient();
+        Recorder.Client client = connectWithShortTimeout();
         Claim claim = claim("a");
-        if (losesAll(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
+        if (dropAllResponses(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
             tries++;
-            untilAcknowledged(client, claim);
+            releaseUntilAcknowledged(client, claim);
             // A minority of servers may get the release only after a reconnection.
             long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
             untilGranted("a", soon, "after an acquire without a response was released");
@@ -154,11 +154,11 @@ final class LostResponseRules {
         for (int i = 0; i < TRIES && tries < 2; i++) {
             Grant held = acquire(one, claim("a" + i));
             Renewal[] answer = {Renewal.of(List.of(), List.of())};
-            Lost lost = loses(() -> answer[0] = one.renew(List.of(held)));
+            Lost lost = dropResponse(() -> answer[0] = one.renew(List.of(held)));
             require(
                     answer[0].ended().isEmpty() || overdue(held),
                     "a renewal whose response was lost was reported as ended before the deadline");
-            if (lost.befell() || answer[0].live().isEmpty()) {
+            if (lost.dropped() || answer[0].live().isEmpty()) {
                 tries++;
                 Renewal again = one.renew(List.of(held));
                 require(
@@ -182,8 +182,8 @@ final class LostResponseRules {
         for (int i = 0; i < TRIES && tries < 2; i++) {
             Claim claim = claim("a" + i);
             acquire(one, claim);
-            Lost lost = loses(() -> one.release(claim));
-            if (!lost.befell()) {
+            Lost lost = dropResponse(() -> one.release(claim));
+            if (!lost.dropped()) {
                 continue;
             }
             tries++;
@@ -191,14 +191,14 @@ final class LostResponseRules {
             Attempt attempt = two.acquire(next, Duration.ZERO);
             if (attempt.grant().isEmpty() && lost.failure() != null) {
                 // It may not have been carried out, whatever the Store's Faults say.
-                untilAcknowledged(one, claim);
+                releaseUntilAcknowledged(one, claim);
                 next = claim("a" + i);
                 attempt = two.acquire(next, Duration.ZERO);
             }
             require(attempt.grant().isPresent(), "the lock is not free after a retried release");
             Grant held = attempt.grant().orElseThrow();
-            untilAcknowledged(one, claim);
-            untilAcknowledged(one, claim);
+            releaseUntilAcknowledged(one, claim);
+            releaseUntilAcknowledged(one, claim);
             require(
                     two.renew(List.of(held)).ended().isEmpty() || overdue(held),
                     "a release that was retried after a lost response ended the next holder's claim");
@@ -212,7 +212,7 @@ final class LostResponseRules {
         for (int i = 0; i < TRIES && tries < 2; i++) {
             Grant held = acquire(one, claim("a" + i));
             Claim heir = claim("a" + i);
-            if (!loses(() -> two.adopt(held, heir)).befell()) {
+            if (!dropResponse(() -> two.adopt(held, heir)).dropped()) {
                 two.release(heir);
                 continue;
             }
@@ -243,42 +243,43 @@ final class LostResponseRules {
     }
 
     private void mayHaveTakenEffect() throws Exception {
-        boolean asksAgain = false;
+        boolean resends = false;
         Recorder.Client client = one;
         for (int i = 0; i < TRIES && tries < 3; i++) {
             String name = "a" + i;
             Claim claim = claim(name);
             Recorder.Client asked = client;
-            Lost acquire = asksAgain
-                    ? losesAll(() -> asked.acquire(claim, Duration.ZERO))
-                    : loses(() -> asked.acquire(claim, Duration.ZERO));
+            Lost acquire = resends
+                    ? dropAllResponses(() -> asked.acquire(claim, Duration.ZERO))
+                    : dropResponse(() -> asked.acquire(claim, Duration.ZERO));
             boolean held = true;
             if (acquire.failure() != null) {
-                held = !free(name);
-                says(held, acquire.failure(), "an acquire that took the lock");
+                held = !isFree(name);
+                requireMayHaveTakenEffect(held, acquire.failure(), "an acquire that took the lock");
             }
-            Claim second = held ? claim : heldAgain(asked, claim);
-            Lost release = asksAgain ? losesAll(() -> asked.release(second)) : loses(() -> asked.release(second));
+            Claim second = held ? claim : acquireAgain(asked, claim);
+            Lost release =
+                    resends ? dropAllResponses(() -> asked.release(second)) : dropResponse(() -> asked.release(second));
             if (release.failure() != null) {
-                says(free(name), release.failure(), "a release that freed the lock");
+                requireMayHaveTakenEffect(isFree(name), release.failure(), "a release that freed the lock");
             }
-            untilAcknowledged(asked, second);
+            releaseUntilAcknowledged(asked, second);
             // Who asks again by himself is left without an answer only when all are lost until he gives up.
-            boolean answered =
-                    (acquire.befell() && acquire.failure() == null) || (release.befell() && release.failure() == null);
-            if (!asksAgain && answered && canLoseAll()) {
-                asksAgain = true;
-                client = impatient();
+            boolean answered = (acquire.dropped() && acquire.failure() == null)
+                    || (release.dropped() && release.failure() == null);
+            if (!resends && answered && canDropAll()) {
+                resends = true;
+                client = connectWithShortTimeout();
             }
         }
     }
 
     /** After what did not come to anything: by another claim. */
-    private Claim heldAgain(Recorder.Client client, Claim before) throws Exception {
+    private Claim acquireAgain(Recorder.Client client, Claim before) throws Exception {
         long until = System.nanoTime() + delays.longest().toNanos();
         Claim last = before;
         while (true) {
-            untilAcknowledged(client, last);
+            releaseUntilAcknowledged(client, last);
             last = claim(before.name().substring(prefix.length()));
             try {
                 acquire(client, last);
@@ -293,30 +294,30 @@ final class LostResponseRules {
     }
 
     /** Connected, and with whatever it keeps for its next claims. */
-    private Recorder.Client impatient() throws Exception {
+    private Recorder.Client connectWithShortTimeout() throws Exception {
         LockBackend client = trial.store().connect(delays.shortLease().multipliedBy(3));
         trial.closeLater(client);
         Recorder.Client recorded = recorder.of(client, 4);
         Claim first = claim("first");
         acquire(recorded, first);
-        untilAcknowledged(recorded, first);
+        releaseUntilAcknowledged(recorded, first);
         return recorded;
     }
 
     /** Whether somebody else gets it now. */
-    private boolean free(String name) throws Exception {
+    private boolean isFree(String name) throws Exception {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
             Claim other = claim(name);
             try {
                 Attempt attempt = two.acquire(other, Duration.ZERO);
                 if (attempt.grant().isPresent()) {
-                    untilAcknowledged(two, other);
+                    releaseUntilAcknowledged(two, other);
                 }
                 return attempt.grant().isPresent();
             } catch (LockStoreException e) {
                 // Its connection broke, too, and it is told so only now.
-                untilAcknowledged(two, other);
+                releaseUntilAcknowledged(two, other);
                 require(
                         System.nanoTime() - until < 0,
                         "no acquire got a response within " + delays.longest() + ": " + e);
@@ -324,7 +325,7 @@ final class LostResponseRules {
         }
     }
 
-    private void says(boolean effect, LockStoreException lost, String what) {
+    private void requireMayHaveTakenEffect(boolean effect, LockStoreException lost, String what) {
         if (effect) {
             tries++;
             require(
@@ -350,7 +351,7 @@ final class LostResponseRules {
             List<Claim> all = chain(name, Collections.nCopies(3, trial.longLease()));
             for (int i = 0; i < all.size(); i++) {
                 Claim claim = all.get(reversed ? all.size() - 1 - i : i);
-                untilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
+                releaseUntilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
             }
             // A minority of servers may hear of a release when its connection is there again.
             long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
@@ -364,7 +365,7 @@ final class LostResponseRules {
             Claim claim = claim(name, lease);
             Recorder.Client client = all.size() == 1 ? two : one;
             all.add(claim);
-            if (loses(() -> client.acquire(claim, Duration.ZERO)).befell()) {
+            if (dropResponse(() -> client.acquire(claim, Duration.ZERO)).dropped()) {
                 tries++;
             }
         }
@@ -396,9 +397,9 @@ final class LostResponseRules {
                                 + " the lock: the resent request conflicted with its own first attempt");
             }
             if (answer.isPresent()) {
-                kept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
+                checkGrantIsKept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
             } else {
-                untilAcknowledged(one, claim);
+                releaseUntilAcknowledged(one, claim);
                 long freed = guarantees.freedWithin(lease).toNanos();
                 untilGranted(
                         name,
@@ -413,16 +414,16 @@ final class LostResponseRules {
                 recorder.history,
                 nanos -> guarantees.freedWithin(Duration.ofNanos(nanos)).toNanos(),
                 guarantees.quarantines());
-        Set<Rule> told = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
+        Set<Rule> relevant = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
         for (Finding finding : verdict.findings()) {
-            if (told.contains(finding.rule())) {
+            if (relevant.contains(finding.rule())) {
                 throw new AssertionError("after the connections broke during an acquire: " + finding.what());
             }
         }
     }
 
     /** Whether the store keeps what was granted: by asking again, or by what others are answered until the deadline. */
-    private void kept(Claim claim, Grant grant, boolean again) throws Exception {
+    private void checkGrantIsKept(Claim claim, Grant grant, boolean again) throws Exception {
         String name = claim.name().substring(prefix.length());
         if (again) {
             answer(start(() -> one.acquire(claim, Duration.ZERO)));
@@ -430,14 +431,14 @@ final class LostResponseRules {
             while (!overdue(grant)) {
                 Claim other = claim(name, claim.lease());
                 Optional<Attempt> answer = answer(start(() -> two.acquire(other, Duration.ZERO)));
-                untilAcknowledged(two, other);
+                releaseUntilAcknowledged(two, other);
                 if (answer.isPresent() && answer.get().grant().isPresent()) {
                     break;
                 }
                 TimeUnit.MILLISECONDS.sleep(5);
             }
         }
-        untilAcknowledged(one, claim);
+        releaseUntilAcknowledged(one, claim);
     }
 
     // ------------------------------------------------------------------------------------------------------- heirs
@@ -509,7 +510,7 @@ final class LostResponseRules {
                     "a waiter with a patience of " + delays.longest() + " did not return");
             for (int i = 0; i < waiting.size(); i++) {
                 if (waiting.get(i).isDone() && left.remove(claims.get(i))) {
-                    untilAcknowledged(i == 0 ? one : two, claims.get(i));
+                    releaseUntilAcknowledged(i == 0 ? one : two, claims.get(i));
                 }
             }
             TimeUnit.MILLISECONDS.sleep(2);
@@ -521,17 +522,17 @@ final class LostResponseRules {
     /**
      * A call whose answer was to be lost.
      *
-     * @param befell whether one was
+     * @param dropped whether one was
      * @param failure what the call threw; null if it was answered, in spite of that perhaps: by asking again
      */
-    private record Lost(boolean befell, @Nullable LockStoreException failure) {}
+    private record Lost(boolean dropped, @Nullable LockStoreException failure) {}
 
-    private Lost loses(Callable<?> call) throws Exception {
+    private Lost dropResponse(Callable<?> call) throws Exception {
         Faults faults = trial.faults();
-        BooleanSupplier befell = faults.loseReply();
+        BooleanSupplier dropped = faults.loseReply();
         try {
             call.call();
-            return new Lost(befell.getAsBoolean(), null);
+            return new Lost(dropped.getAsBoolean(), null);
         } catch (LockStoreException e) {
             return new Lost(true, e);
         } finally {
@@ -539,12 +540,12 @@ final class LostResponseRules {
         }
     }
 
-    private boolean canLoseAll() throws Trial.Untestable {
+    private boolean canDropAll() throws Trial.Untestable {
         return trial.faults().possible().contains(Fault.REPLIES_LOST);
     }
 
     /** Loses the answers to all that it asks. */
-    private Lost losesAll(Callable<?> call) throws Exception {
+    private Lost dropAllResponses(Callable<?> call) throws Exception {
         AutoCloseable end = trial.faults().begin(Fault.REPLIES_LOST);
         try {
             call.call();
@@ -563,7 +564,7 @@ final class LostResponseRules {
             Optional<Attempt> answer = answer(start(() -> three.acquire(claim, Duration.ZERO)));
             boolean granted = answer.isPresent() && answer.get().grant().isPresent();
             if (granted || answer.isEmpty()) {
-                untilAcknowledged(three, claim);
+                releaseUntilAcknowledged(three, claim);
             }
             if (granted) {
                 return;
@@ -573,7 +574,7 @@ final class LostResponseRules {
         }
     }
 
-    private void untilAcknowledged(Recorder.Client client, Claim claim) throws InterruptedException {
+    private void releaseUntilAcknowledged(Recorder.Client client, Claim claim) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
             try {

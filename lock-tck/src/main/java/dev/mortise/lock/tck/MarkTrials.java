@@ -83,7 +83,7 @@ final class MarkTrials {
         Set<String> names = new LinkedHashSet<>(List.of(prefix + "n", prefix + "N", longest + "a", longest + "b"));
         if (alone) {
             Names.pairs(prefix, false).forEach(pair -> names.addAll(List.of(pair)));
-            names.addAll(Names.odd(prefix, false));
+            names.addAll(Names.unusual(prefix, false));
             names.add(prefix + "/".repeat(LONGEST_NAME - prefix.length()));
             names.removeIf(name -> bytes(name) > LONGEST_NAME);
         }

@@ -56,7 +56,7 @@ final class Names {
     }
 
     /** Names that must be usable; also some without the prefix, if nobody else uses the store. */
-    static List<String> odd(String prefix, boolean alone) {
+    static List<String> unusual(String prefix, boolean alone) {
         List<String> names = new ArrayList<>();
         for (int length : new int[] {64, 65, 192, 193, 255, 256, Claim.LONGEST_NAME}) {
             names.add(prefix + "x".repeat(length - prefix.length()));

@@ -193,7 +193,7 @@ final class ProcessPlayer {
                 try {
                     synchronized (member) {
                         if (member.isStopped()) {
-                            goOn(member, client, from, spans);
+                            resume(member, client, from, spans);
                         }
                     }
                 } catch (IllegalStateException e) {
@@ -203,7 +203,7 @@ final class ProcessPlayer {
         }
     }
 
-    private void goOn(ProcessClient member, int client, long from, List<Span> spans) {
+    private void resume(ProcessClient member, int client, long from, List<Span> spans) {
         long until = System.nanoTime();
         member.signal("CONT");
         synchronized (spans) {

@@ -98,7 +98,7 @@ final class Processes implements AutoCloseable {
             starting.add(
                     member != null && member.process().isAlive()
                             ? CompletableFuture.completedFuture(member)
-                            : startAside());
+                            : startInBackground());
         }
         for (int i = 0; i < members.length; i++) {
             members[i] = await(starting.get(i));
@@ -108,7 +108,7 @@ final class Processes implements AutoCloseable {
     /** Starts a process to replace one that will be killed. */
     void prepareSpare(boolean waitForIt) throws IOException, InterruptedException {
         if (spare == null) {
-            spare = startAside();
+            spare = startInBackground();
         }
         if (waitForIt) {
             await(spare);
@@ -118,18 +118,18 @@ final class Processes implements AutoCloseable {
     /** Replaces a killed client. */
     ProcessClient replace(int client) throws IOException, InterruptedException {
         started.remove(member(client).process());
-        ProcessClient next = await(spare != null ? spare : startAside());
+        ProcessClient next = await(spare != null ? spare : startInBackground());
         members[client] = next;
-        spare = startAside();
+        spare = startInBackground();
         return next;
     }
 
-    private CompletableFuture<ProcessClient> startAside() {
+    private CompletableFuture<ProcessClient> startInBackground() {
         CompletableFuture<ProcessClient> ready = new CompletableFuture<>();
-        aside(() -> {
+        inBackground(() -> {
             try {
                 ClassArchive.ONE.make(this::makeArchive);
-                ready.complete(start(ClassArchive.ONE.toUse()));
+                ready.complete(start(ClassArchive.ONE.clientOptions()));
             } catch (Throwable e) {
                 ready.completeExceptionally(e);
             }
@@ -141,13 +141,13 @@ final class Processes implements AutoCloseable {
     void prepare() {
         CompletableFuture<Void> done = new CompletableFuture<>();
         archiving = done;
-        aside(() -> {
+        inBackground(() -> {
             ClassArchive.ONE.make(this::makeArchive);
             done.complete(null);
         });
     }
 
-    private static void aside(Runnable task) {
+    private static void inBackground(Runnable task) {
         Threads.start("lock-tck-start", task);
     }
 

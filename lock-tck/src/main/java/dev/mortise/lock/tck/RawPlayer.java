@@ -40,22 +40,22 @@ final class RawPlayer {
     private final Map<String, Resource> resources = new HashMap<>();
 
     /** By client and name, oldest first; all of a name, in the order of their answers. */
-    private final Map<String, List<Try>> tries = new LinkedHashMap<>();
+    private final Map<String, List<ClaimAttempt>> tries = new LinkedHashMap<>();
 
-    private final Map<String, List<Try>> granted = new HashMap<>();
+    private final Map<String, List<ClaimAttempt>> granted = new HashMap<>();
     private final Map<String, Heir> heirs = new HashMap<>();
     private long late;
-    private volatile @Nullable Hold hold;
+    private volatile @Nullable HoldUp hold;
 
     /** Requests for a name that are held up in the store. */
-    private final class Hold implements Runnable {
+    private final class HoldUp implements Runnable {
         private final String name;
         private final AutoCloseable held;
         private final long from = clock.now();
         private boolean ended;
         private @Nullable Exception thrown;
 
-        Hold(String name, AutoCloseable held) {
+        HoldUp(String name, AutoCloseable held) {
             this.name = name;
             this.held = held;
         }
@@ -83,7 +83,7 @@ final class RawPlayer {
     }
 
     /** An attempt; its grant as it was last told. */
-    private static final class Try {
+    private static final class ClaimAttempt {
         final int number;
         final int client;
         final Claim claim;
@@ -94,14 +94,14 @@ final class RawPlayer {
         boolean released;
         boolean unanswered;
 
-        Try(int number, int client, Claim claim) {
+        ClaimAttempt(int number, int client, Claim claim) {
             this.number = number;
             this.client = client;
             this.claim = claim;
         }
     }
 
-    private record Heir(Try former, Grant held, Try heir) {}
+    private record Heir(ClaimAttempt former, Grant held, ClaimAttempt heir) {}
 
     /**
      * A player.
@@ -153,7 +153,7 @@ final class RawPlayer {
             }
         } finally {
             try {
-                letGo();
+                endHoldUp();
             } finally {
                 heal();
                 tries.values().forEach(list -> list.forEach(this::cleanUp));
@@ -192,7 +192,7 @@ final class RawPlayer {
             case RACE -> race(name);
             case EVICT -> {
                 if (store.canEvict()) {
-                    letGo();
+                    endHoldUp();
                     long invoked = clock.now();
                     store.evict(name);
                     history.add(Event.of(-1, -1, name, Op.EVICT, Outcome.DONE, invoked, clock.now()));
@@ -217,19 +217,19 @@ final class RawPlayer {
         return lease / 1000 * thousandths;
     }
 
-    private List<Try> tries(int client, String name) {
+    private List<ClaimAttempt> tries(int client, String name) {
         return tries.computeIfAbsent(client + " " + name, k -> new ArrayList<>());
     }
 
-    private List<Try> grants(int client, String name) {
+    private List<ClaimAttempt> grants(int client, String name) {
         return tries(client, name).stream().filter(t -> t.grant != null).toList();
     }
 
-    private List<Try> granted(String name) {
+    private List<ClaimAttempt> granted(String name) {
         return granted.computeIfAbsent(name, k -> new ArrayList<>());
     }
 
-    private static Optional<Try> last(List<Try> list, int before) {
+    private static Optional<ClaimAttempt> last(List<ClaimAttempt> list, int before) {
         int at = list.size() - 1 - before;
         return at < 0 ? Optional.empty() : Optional.of(list.get(at));
     }
@@ -239,12 +239,12 @@ final class RawPlayer {
     }
 
     private void acquire(int client, String name) {
-        Try made = new Try(attempts.getAndIncrement(), client, claim(name));
+        ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim(name));
         tries(client, name).add(made);
         note(made, acquireNow(made, Op.ACQUIRE));
     }
 
-    private Event acquireNow(Try of, Op op) {
+    private Event acquireNow(ClaimAttempt of, Op op) {
         long invoked = clock.now();
         Event event;
         try {
@@ -264,14 +264,14 @@ final class RawPlayer {
         return event;
     }
 
-    private void note(Try of, Event event) {
+    private void note(ClaimAttempt of, Event event) {
         if (event.outcome() == Outcome.DONE) {
             granted(of.claim.name()).add(of);
         }
         history.add(event);
     }
 
-    private void again(Try of) {
+    private void again(ClaimAttempt of) {
         // This may give an heir a new claim, after which repeating its adoption has no defined result.
         heirs.values().removeIf(heir -> heir.heir == of);
         Grant before = of.grant;
@@ -283,7 +283,7 @@ final class RawPlayer {
         Grant after = of.grant;
         if (event.outcome() == Outcome.DONE && before != null && after != null && before.token() != after.token()) {
             // Another claim, by all that the store says. They have one owner, so what follows belongs to that.
-            Try other = new Try(attempts.getAndIncrement(), of.client, of.claim);
+            ClaimAttempt other = new ClaimAttempt(attempts.getAndIncrement(), of.client, of.claim);
             other.grant = after;
             of.grant = before;
             tries(of.client, of.claim.name()).remove(of);
@@ -295,9 +295,9 @@ final class RawPlayer {
     }
 
     private void race(String name) throws InterruptedException {
-        List<Try> all = new ArrayList<>();
+        List<ClaimAttempt> all = new ArrayList<>();
         for (int client = 0; client < clients.size(); client++) {
-            Try made = new Try(attempts.getAndIncrement(), client, claim(name));
+            ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim(name));
             all.add(made);
             tries(client, name).add(made);
         }
@@ -332,9 +332,9 @@ final class RawPlayer {
     }
 
     private void renewAll(int client) {
-        List<Try> latest = new ArrayList<>();
+        List<ClaimAttempt> latest = new ArrayList<>();
         tries.forEach((key, list) -> {
-            List<Try> grants = list.stream()
+            List<ClaimAttempt> grants = list.stream()
                     .filter(t -> t.grant != null && t.client == client)
                     .toList();
             last(grants, 0).ifPresent(latest::add);
@@ -344,13 +344,13 @@ final class RawPlayer {
         }
     }
 
-    private void renew(int client, List<Try> all) {
+    private void renew(int client, List<ClaimAttempt> all) {
         long invoked = clock.now();
         Map<Claim, Grant> live = new HashMap<>();
         Map<Claim, Grant> ended = new HashMap<>();
-        Map<Claim, Try> asked = new LinkedHashMap<>();
+        Map<Claim, ClaimAttempt> asked = new LinkedHashMap<>();
         List<Grant> grants = new ArrayList<>();
-        for (Try each : all) {
+        for (ClaimAttempt each : all) {
             Grant grant = each.grant;
             if (grant != null) {
                 grants.add(grant);
@@ -366,7 +366,7 @@ final class RawPlayer {
             thrown = e;
         }
         long returned = clock.now();
-        for (Try each : asked.values()) {
+        for (ClaimAttempt each : asked.values()) {
             Grant renewed = live.get(each.claim);
             if (renewed != null) {
                 history.add(granted(event(each, Op.RENEW, Outcome.DONE, invoked, returned), renewed)
@@ -384,16 +384,16 @@ final class RawPlayer {
         }
     }
 
-    private void release(Try of) {
+    private void release(ClaimAttempt of) {
         of.released = true;
         history.add(release(of, of.claim, Op.RELEASE));
     }
 
     private void foreignRelease(int client, String name) {
-        history.add(release(new Try(-1, client, claim(name)), claim(name), Op.FOREIGN_RELEASE));
+        history.add(release(new ClaimAttempt(-1, client, claim(name)), claim(name), Op.FOREIGN_RELEASE));
     }
 
-    private Event release(Try of, Claim claim, Op op) {
+    private Event release(ClaimAttempt of, Claim claim, Op op) {
         long invoked = clock.now();
         try {
             boolean live = clients.get(of.client).release(claim);
@@ -403,13 +403,13 @@ final class RawPlayer {
         }
     }
 
-    private void foreignRenew(int client, Try of) {
+    private void foreignRenew(int client, ClaimAttempt of) {
         Grant grant = of.grant;
         if (grant == null) {
             return;
         }
         Grant forged = claim(grant.name()).granted(grant.lease(), grant.token(), grant.since());
-        Try foreign = new Try(-1, client, forged.claim());
+        ClaimAttempt foreign = new ClaimAttempt(-1, client, forged.claim());
         long invoked = clock.now();
         try {
             Renewal renewal = clients.get(client).renew(List.of(forged));
@@ -422,16 +422,16 @@ final class RawPlayer {
         }
     }
 
-    private void adopt(int client, Try former, @Nullable Grant held) {
+    private void adopt(int client, ClaimAttempt former, @Nullable Grant held) {
         if (held == null || !outlivesClient) {
             return;
         }
-        Try heir = new Try(attempts.getAndIncrement(), client, claim(held.name()));
+        ClaimAttempt heir = new ClaimAttempt(attempts.getAndIncrement(), client, claim(held.name()));
         adopt(new Heir(former, held, heir));
     }
 
     private void adopt(Heir heir) {
-        Try to = heir.heir;
+        ClaimAttempt to = heir.heir;
         long invoked = clock.now();
         try {
             Optional<Grant> grant = clients.get(to.client).adopt(heir.held, to.claim);
@@ -453,7 +453,7 @@ final class RawPlayer {
         }
     }
 
-    private void access(Try of, Op op) {
+    private void access(ClaimAttempt of, Op op) {
         Grant grant = of.grant;
         if (grant == null) {
             return;
@@ -471,7 +471,7 @@ final class RawPlayer {
     private void edge(int thousandths) throws InterruptedException {
         long now = clock.now();
         long soonest = Long.MAX_VALUE;
-        for (List<Try> all : granted.values()) {
+        for (List<ClaimAttempt> all : granted.values()) {
             soonest = Math.min(soonest, left(all, thousandths > 0, now));
         }
         if (soonest == Long.MAX_VALUE) {
@@ -486,9 +486,9 @@ final class RawPlayer {
     }
 
     /** Until the lease that ends first does, or has by what the store declares; at most {@link Long#MAX_VALUE}. */
-    private long left(List<Try> all, boolean latestEnd, long now) {
+    private long left(List<ClaimAttempt> all, boolean latestEnd, long now) {
         long soonest = Long.MAX_VALUE;
-        for (Try each : all) {
+        for (ClaimAttempt each : all) {
             Grant grant = each.grant;
             if (grant != null && !each.released) {
                 long freed =
@@ -520,7 +520,7 @@ final class RawPlayer {
     }
 
     private void holdUp(String name, int thousandths) {
-        letGo();
+        endHoldUp();
         if (faults == null) {
             return;
         }
@@ -531,7 +531,7 @@ final class RawPlayer {
             throw new IllegalStateException("Faults.holdUp threw", e);
         }
         if (held.isPresent()) {
-            Hold begun = new Hold(name, held.get());
+            HoldUp begun = new HoldUp(name, held.get());
             hold = begun;
             long left = left(granted(name), thousandths > 0, begun.from);
             boolean pastTheEnd = thousandths > 0 && left != Long.MAX_VALUE;
@@ -541,7 +541,7 @@ final class RawPlayer {
     }
 
     /** Later where the machine is late: what is carried out while the end is still forgiven for its sake shows nothing. */
-    private void end(Hold begun, long until, boolean pastTheEnd) {
+    private void end(HoldUp begun, long until, boolean pastTheEnd) {
         long forgiven = lag != null && pastTheEnd ? until + lag.during(history) : until;
         if (clock.now() < forgiven && hold == begun) {
             clock.at(forgiven, () -> end(begun, until, true));
@@ -550,8 +550,8 @@ final class RawPlayer {
         }
     }
 
-    private void letGo() {
-        Hold begun = hold;
+    private void endHoldUp() {
+        HoldUp begun = hold;
         hold = null;
         if (begun != null) {
             begun.run();
@@ -562,7 +562,7 @@ final class RawPlayer {
         }
     }
 
-    private void cleanUp(Try each) {
+    private void cleanUp(ClaimAttempt each) {
         try {
             clients.get(each.client).release(each.claim);
         } catch (RuntimeException e) {
@@ -570,7 +570,7 @@ final class RawPlayer {
         }
     }
 
-    private Event event(Try of, Op op, Outcome outcome, long invoked, long returned) {
+    private Event event(ClaimAttempt of, Op op, Outcome outcome, long invoked, long returned) {
         return Event.of(of.client, of.number, of.claim.name(), op, outcome, invoked, returned)
                 .granted(0, 0, lease)
                 .late(late);
@@ -580,7 +580,7 @@ final class RawPlayer {
         return event.granted(grant.token(), grant.since(), grant.lease().toNanos());
     }
 
-    private Event unknown(Try of, Op op, long invoked, Exception thrown) {
+    private Event unknown(ClaimAttempt of, Op op, long invoked, Exception thrown) {
         if (!(thrown instanceof LockStoreException)) {
             history.failed(op + " threw " + thrown);
             if (op == Op.RELEASE) {

@@ -26,33 +26,33 @@ final class RefusalChecks {
 
     /** Runs after the token checks, because it extends the possible interval of claims that a fault affected. */
     void check() {
-        context.faults.forEach(this::touched);
-        refusals();
+        context.faults.forEach(this::extendAffectedClaims);
+        checkRefusals();
     }
 
     /** What may have been live in the store when the fault began, or was asked for while it lasted, may end later. */
-    private void touched(Event fault) {
+    private void extendAffectedClaims(Event fault) {
         boolean forgets = this.forgets.test(fault.name());
-        for (ClaimState life : context.lives.values()) {
-            boolean before = life.possibleEnd < fault.invoked();
-            if (life.first.invoked() >= fault.returned() || (before && !forgets)) {
+        for (ClaimState claim : context.claims.values()) {
+            boolean before = claim.possibleEnd < fault.invoked();
+            if (claim.first.invoked() >= fault.returned() || (before && !forgets)) {
                 continue;
             }
             // Of one whose answer was lost the request itself may come later than its undoing.
-            boolean onItsWay = life.first.outcome() == Outcome.UNKNOWN && life.first.returned() >= fault.invoked();
-            long settled = settled(life, fault.returned());
-            life.possibleEnd = Math.max(
-                    life.possibleEnd,
-                    onItsWay || settled == Long.MAX_VALUE
-                            ? fault.returned() + context.freedWithin.applyAsLong(life.first.lease()) + grace
+            boolean inFlight = claim.first.outcome() == Outcome.UNKNOWN && claim.first.returned() >= fault.invoked();
+            long settled = confirmedEnd(claim, fault.returned());
+            claim.possibleEnd = Math.max(
+                    claim.possibleEnd,
+                    inFlight || settled == Long.MAX_VALUE
+                            ? fault.returned() + context.freedWithin.applyAsLong(claim.first.lease()) + grace
                             : settled);
         }
     }
 
     /** When it was over for certain, by an answer to what was asked after this time. */
-    private long settled(ClaimState life, long after) {
+    private long confirmedEnd(ClaimState claim, long after) {
         for (Event e : context.events) {
-            if (e.attempt() == life.first.attempt() && e.invoked() >= after && e.outcome() != Outcome.UNKNOWN) {
+            if (e.attempt() == claim.first.attempt() && e.invoked() >= after && e.outcome() != Outcome.UNKNOWN) {
                 if (e.op() == Op.RELEASE || (e.op() == Op.RENEW && e.outcome() == Outcome.REFUSED)) {
                     return e.returned();
                 }
@@ -66,11 +66,11 @@ final class RefusalChecks {
     }
 
     /** A refusal needs somebody who may hold the lock. */
-    private void refusals() {
+    private void checkRefusals() {
         for (Event e : context.events) {
             if (e.op() != Op.ACQUIRE || e.outcome() != Outcome.REFUSED) {
                 if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.DONE) {
-                    freed(e, context.byName.getOrDefault(e.name(), List.of()));
+                    countFreedClaims(e, context.byName.getOrDefault(e.name(), List.of()));
                 }
                 continue;
             }
@@ -80,18 +80,18 @@ final class RefusalChecks {
             @Nullable ClaimState excuse = null;
             @Nullable ClaimState endedMeanwhile = null;
             ClaimState latest = null;
-            for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
-                if (life.first.attempt() == e.attempt() || life.first.invoked() > e.returned()) {
+            for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+                if (claim.first.attempt() == e.attempt() || claim.first.invoked() > e.returned()) {
                     continue;
                 }
-                if (context.endedMeanwhile(life, e)) {
-                    endedMeanwhile = life;
-                } else if (life.possibleEnd >= e.invoked()) {
-                    excuse = life;
+                if (context.endedMeanwhile(claim, e)) {
+                    endedMeanwhile = claim;
+                } else if (claim.possibleEnd >= e.invoked()) {
+                    excuse = claim;
                 } else if (latest == null
-                        || (life.end != End.REFUSED && life.possibleEnd > latest.possibleEnd)
+                        || (claim.end != End.REFUSED && claim.possibleEnd > latest.possibleEnd)
                         || latest.end == End.REFUSED) {
-                    latest = life;
+                    latest = claim;
                 }
             }
             context.tried(Rule.R1_2);
@@ -99,26 +99,26 @@ final class RefusalChecks {
                 continue;
             }
             if (excuse == null && endedMeanwhile != null) {
-                context.triedToWait(endedMeanwhile, e);
-                context.find(
+                context.countHeldUpRequest(endedMeanwhile, e);
+                context.report(
                         Rule.R3_8,
                         refused(e) + ": " + endedMeanwhile + " had expired, and the request executed "
-                                + context.whileItWaited(endedMeanwhile, e));
+                                + context.describeHeldUpRequest(endedMeanwhile, e));
             } else if (excuse == null) {
-                refusedForNothing(e, latest);
+                reportUnexcusedRefusal(e, latest);
             }
         }
         for (Event e : context.events) {
             if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.REFUSED && e.value() >= 0) {
                 context.tried(Rule.R4_7);
                 long longest = 0;
-                for (ClaimState life : context.byName.getOrDefault(e.name(), List.of())) {
-                    if (life.first.attempt() != e.attempt()) {
-                        longest = Math.max(longest, context.freedWithin.applyAsLong(life.first.lease()));
+                for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+                    if (claim.first.attempt() != e.attempt()) {
+                        longest = Math.max(longest, context.freedWithin.applyAsLong(claim.first.lease()));
                     }
                 }
                 if (longest > 0 && e.value() > longest) {
-                    context.find(
+                    context.report(
                             Rule.R4_7,
                             "a refusal reported a remaining time of " + ms(e.value())
                                     + ", but no lease lasts longer than " + ms(longest));
@@ -129,47 +129,47 @@ final class RefusalChecks {
 
     private boolean isQuarantined(Event refusal) {
         return context.byName.getOrDefault(refusal.name(), List.of()).stream()
-                .anyMatch(life -> life.end != End.REFUSED
-                        && life.first.invoked() <= refusal.returned()
+                .anyMatch(claim -> claim.end != End.REFUSED
+                        && claim.first.invoked() <= refusal.returned()
                         && Quarantines.excuse(
                                 context.events,
                                 refusal,
-                                life.first.invoked(),
-                                life.possibleEnd,
-                                context.freedWithin.applyAsLong(life.first.lease())));
+                                claim.first.invoked(),
+                                claim.possibleEnd,
+                                context.freedWithin.applyAsLong(claim.first.lease())));
     }
 
     /** That a lock was got shows that it had been given up as it should. */
-    private void freed(Event e, List<ClaimState> all) {
-        for (ClaimState life : all) {
-            if (life.first.attempt() == e.attempt() || life.possibleEnd > e.invoked()) {
-                if (life.first.attempt() != e.attempt() && context.endedMeanwhile(life, e)) {
-                    context.triedToWait(life, e);
+    private void countFreedClaims(Event e, List<ClaimState> all) {
+        for (ClaimState claim : all) {
+            if (claim.first.attempt() == e.attempt() || claim.possibleEnd > e.invoked()) {
+                if (claim.first.attempt() != e.attempt() && context.endedMeanwhile(claim, e)) {
+                    context.countHeldUpRequest(claim, e);
                 }
                 continue;
             }
-            switch (life.end) {
+            switch (claim.end) {
                 case LEASE -> {
                     context.tried(Rule.R3_1);
-                    if (renewedOther(life)) {
+                    if (renewedOther(claim)) {
                         context.tried(Rule.R3_4);
                     }
                 }
-                case RELEASED -> context.tried(life.unanswered ? Rule.R7_6 : Rule.R2_4);
+                case RELEASED -> context.tried(claim.unanswered ? Rule.R7_6 : Rule.R2_4);
                 case REFUSED -> context.tried(Rule.R4_4);
                 default -> {}
             }
         }
     }
 
-    private boolean renewedOther(ClaimState life) {
+    private boolean renewedOther(ClaimState claim) {
         return context.anyBetween(
-                life.claimStart,
-                life.possibleEnd,
+                claim.claimStart,
+                claim.possibleEnd,
                 e -> e.op() == Op.RENEW
                         && e.outcome() == Outcome.DONE
-                        && e.client() == life.first.client()
-                        && e.attempt() != life.first.attempt());
+                        && e.client() == claim.first.client()
+                        && e.attempt() != claim.first.attempt());
     }
 
     private static String refused(Event e) {
@@ -177,11 +177,11 @@ final class RefusalChecks {
                 + " was refused, although the lock could not have a holder";
     }
 
-    private void refusedForNothing(Event e, @Nullable ClaimState before) {
+    private void reportUnexcusedRefusal(Event e, @Nullable ClaimState before) {
         String what = refused(e);
         if (before == null) {
             boolean other = context.byName.size() > 1;
-            context.find(other ? Rule.R1_3 : Rule.R1_2, what + ": there was no earlier request for it");
+            context.report(other ? Rule.R1_3 : Rule.R1_2, what + ": there was no earlier request for it");
             return;
         }
         switch (before.end) {
@@ -191,36 +191,36 @@ final class RefusalChecks {
                         before.claimStart,
                         e.invoked(),
                         on(before, Op.FOREIGN_RENEW).and(r -> r.returned() <= e.invoked()));
-                context.find(foreign ? Rule.R2_2 : renewedOther(before) ? Rule.R3_4 : Rule.R3_1, what);
+                context.report(foreign ? Rule.R2_2 : renewedOther(before) ? Rule.R3_4 : Rule.R3_1, what);
             }
             case RELEASED -> {
                 if (before.unanswered) {
-                    context.find(Rule.R7_6, what + ": " + before + " got no response and was then released");
+                    context.report(Rule.R7_6, what + ": " + before + " got no response and was then released");
                     return;
                 }
                 what += ": " + before + " was released " + ms(e.invoked() - before.possibleEnd) + " earlier";
                 boolean waited = refusedMeanwhile(before);
-                context.find(
+                context.report(
                         waited ? Rule.R4_4 : Rule.R2_4,
                         what + (waited ? ", and other attempts were refused while it held the lock" : ""));
-                context.find(Rule.R1_2, what);
+                context.report(Rule.R1_2, what);
             }
             case ENDED ->
-                context.find(
+                context.report(
                         refusedMeanwhile(before) ? Rule.R4_4 : Rule.R3_1,
                         what + ": " + before + " had already been reported as ended");
-            case REFUSED -> context.find(Rule.R4_4, what + ": " + before + " had been refused");
-            case UNKNOWN -> context.find(Rule.C7_1, what + ": " + before + " got no response");
-            case EVICTED, ADOPTED -> context.find(Rule.R1_2, what + ": " + before + " had been evicted or adopted");
+            case REFUSED -> context.report(Rule.R4_4, what + ": " + before + " had been refused");
+            case UNKNOWN -> context.report(Rule.C7_1, what + ": " + before + " got no response");
+            case EVICTED, ADOPTED -> context.report(Rule.R1_2, what + ": " + before + " had been evicted or adopted");
         }
     }
 
-    private boolean refusedMeanwhile(ClaimState life) {
+    private boolean refusedMeanwhile(ClaimState claim) {
         return context.anyBetween(
-                life.claimStart,
-                life.possibleEnd,
+                claim.claimStart,
+                claim.possibleEnd,
                 e -> e.op() == Op.ACQUIRE
                         && e.outcome() == Outcome.REFUSED
-                        && e.name().equals(life.first.name()));
+                        && e.name().equals(claim.first.name()));
     }
 }

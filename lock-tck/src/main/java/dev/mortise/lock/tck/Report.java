@@ -146,7 +146,7 @@ final class Report {
         all.put("format", "mortise-tck");
         all.put("version", VERSION);
         all.put("title", title);
-        all.put("verdict", many(results, Status.FAILED) > 0 ? "failed" : "passed");
+        all.put("verdict", count(results, Status.FAILED) > 0 ? "failed" : "passed");
         all.putAll(counts(results));
         all.put(
                 "complete",
@@ -182,7 +182,7 @@ final class Report {
         all.put("chapters", chapters(page));
         all.put("shown", shown(page));
         if (page) {
-            all.put("failed", many(results, Status.FAILED) > 0);
+            all.put("failed", count(results, Status.FAILED) > 0);
             all.put(
                     "failures",
                     results.stream()
@@ -217,10 +217,10 @@ final class Report {
     }
 
     private String summary() {
-        long passed = many(results, Status.PASSED);
-        long failed = many(results, Status.FAILED);
-        long skipped = many(results, Status.SKIPPED);
-        long known = many(results, Status.KNOWN);
+        long passed = count(results, Status.PASSED);
+        long failed = count(results, Status.FAILED);
+        long skipped = count(results, Status.SKIPPED);
+        long known = count(results, Status.KNOWN);
         int warnings = overview.warnings().size();
         return passed
                 + (passed == 1 ? " rule holds" : " rules hold")
@@ -230,14 +230,14 @@ final class Report {
                 + (warnings == 0 ? "" : ", " + warnings + (warnings == 1 ? " warning" : " warnings"));
     }
 
-    private static long many(Collection<RuleResult> results, Status status) {
+    private static long count(Collection<RuleResult> results, Status status) {
         return results.stream().filter(result -> result.status() == status).count();
     }
 
     private static Map<String, Object> counts(Collection<RuleResult> results) {
         Map<String, Object> counts = new LinkedHashMap<>();
         for (Status status : Status.values()) {
-            counts.put(word(status), many(results, status));
+            counts.put(word(status), count(results, status));
         }
         return counts;
     }

@@ -38,7 +38,7 @@ final class ResourceChecks {
                 context.tried(Rule.R5_6);
                 Event other = madeOf.putIfAbsent(e.name() + " " + e.since(), e);
                 if (other != null && seen.add(e.name())) {
-                    context.find(
+                    context.report(
                             Rule.R5_6,
                             "the write with token " + e.token() + " was based on version " + e.since()
                                     + ", as was version " + other.value() + " with token " + other.token()
@@ -52,7 +52,7 @@ final class ResourceChecks {
                 if (next != null && next.outcome() == Outcome.DONE) {
                     context.tried(Rule.R5_6);
                     if (next.returned() < e.invoked() && seen.add(e.name())) {
-                        context.find(
+                        context.report(
                                 Rule.R5_6,
                                 "the read with token " + e.token() + " returned version " + e.value() + ", "
                                         + ms(e.invoked() - next.returned()) + " after version " + next.value()

@@ -42,7 +42,7 @@ final class ScenarioRunner implements AutoCloseable {
     /** Null where time is virtual. */
     private final @Nullable LagMeter lag;
 
-    private final Map<Rule, FutureTask<@Nullable String>> directed = new EnumMap<>(Rule.class);
+    private final Map<Rule, FutureTask<@Nullable String>> basicTests = new EnumMap<>(Rule.class);
     private boolean played;
     private @Nullable Schedules schedules;
     private final Store store;
@@ -81,14 +81,14 @@ final class ScenarioRunner implements AutoCloseable {
                 .toList();
         List<Scenario> all = new ArrayList<>(corpus);
         all.addAll(ScenarioGenerator.backendCalls().generate(settings.seed(), settings.scenarios()));
-        List<Task> beside = new ArrayList<>();
+        List<Task> alongside = new ArrayList<>();
         if (waitsMostly()) {
             settings.asked().stream()
                     .filter(BasicRules::has)
-                    .forEach(rule -> directed.put(
+                    .forEach(rule -> basicTests.put(
                             rule,
                             new FutureTask<>(() -> BasicRules.broken(rule, store, settings, clients.guarantees()))));
-            beside.add(() -> directed.values().forEach(FutureTask::run));
+            alongside.add(() -> basicTests.values().forEach(FutureTask::run));
         }
         Schedules players = settings.withProcesses() ? schedules() : null;
         if (players != null) {
@@ -96,7 +96,7 @@ final class ScenarioRunner implements AutoCloseable {
         }
         progress.phase(
                 all.size() + " scenarios",
-                () -> play(all, settings.delays().shortLease(clients.guarantees(), 1), () -> false, beside));
+                () -> play(all, settings.delays().shortLease(clients.guarantees(), 1), () -> false, alongside));
         // On a slow machine a lease can be over before anything is done in it: once more, with longer ones.
         for (int times = 4; times <= 16 && !missing().isEmpty(); times *= 4) {
             Duration lease = settings.delays().shortLease(clients.guarantees(), times);
@@ -115,13 +115,13 @@ final class ScenarioRunner implements AutoCloseable {
         if (settings.withProcesses()) {
             progress.phase("client processes", this::playProcesses);
         }
-        playOn();
+        playExtraTime();
         clients.close();
         closeProcesses();
     }
 
     /** Keeps generating with new seeds for the requested extra time. */
-    private void playOn() throws Exception {
+    private void playExtraTime() throws Exception {
         long until = System.nanoTime() + settings.longer().toNanos();
         long next = settings.seed() + Math.max(settings.scenarios(), 1_000);
         while (System.nanoTime() < until) {
@@ -147,7 +147,7 @@ final class ScenarioRunner implements AutoCloseable {
     /** The requested rules that apply but that no scenario has exercised yet. */
     private List<Rule> missing() {
         List<Rule> missing = new ArrayList<>();
-        if (findings.silence() != null) {
+        if (findings.describeMissingResponses() != null) {
             return missing; // It is not the lease that is too short.
         }
         for (Rule rule : settings.asked()) {
@@ -173,9 +173,10 @@ final class ScenarioRunner implements AutoCloseable {
      * Plays the scenarios.
      *
      * @param enough stops new scenarios from starting
-     * @param beside tasks that run alongside the scenarios without faults
+     * @param alongside tasks that run alongside the scenarios without faults
      */
-    private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> beside) throws Exception {
+    private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside)
+            throws Exception {
         if (settings.clock().isVirtual()) {
             for (Scenario each : all) {
                 take(each, lease, run(each, lease, clients.here()));
@@ -192,16 +193,17 @@ final class ScenarioRunner implements AutoCloseable {
         for (int i = 0; i < workers(); i++) {
             places.add(new Place(store, clients.ofWorker(i), null));
         }
-        play(together, lease, enough, beside, places);
+        play(together, lease, enough, alongside, places);
         if (!faulty.isEmpty()) {
             play(faulty, lease, enough, List.of(), clients.apart());
         }
     }
 
-    private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> beside, List<Place> places)
+    private void play(
+            List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside, List<Place> places)
             throws Exception {
         AtomicInteger next = new AtomicInteger();
-        List<Task> workers = new ArrayList<>(beside);
+        List<Task> workers = new ArrayList<>(alongside);
         for (Place place : places) {
             workers.add(() -> {
                 for (int at = next.getAndIncrement();
@@ -226,8 +228,8 @@ final class ScenarioRunner implements AutoCloseable {
     }
 
     @Nullable
-    String directed(Rule rule) throws Exception {
-        FutureTask<@Nullable String> done = directed.get(rule);
+    String runBasicTest(Rule rule) throws Exception {
+        FutureTask<@Nullable String> done = basicTests.get(rule);
         return done == null ? BasicRules.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
     }
 
@@ -311,7 +313,7 @@ final class ScenarioRunner implements AutoCloseable {
                     settings.delays().longest(),
                     ClientProcess.class,
                     2);
-            findings.addProcessName(ClientProcess.warm(settings.prefix()));
+            findings.addProcessName(ClientProcess.warmUpLock(settings.prefix()));
             schedules = players;
         }
         return players;

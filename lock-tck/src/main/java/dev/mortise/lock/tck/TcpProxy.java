@@ -52,20 +52,20 @@ public final class TcpProxy implements AutoCloseable {
 
     private static final Duration LATE = Duration.ofMillis(500);
 
-    private static final class Losing {
+    private static final class ReplyLoss {
         private final Predicate<String> request;
-        private volatile boolean befell;
+        private volatile boolean happened;
 
-        Losing(Predicate<String> request) {
+        ReplyLoss(Predicate<String> request) {
             this.request = request;
         }
     }
 
     private final ServerSocket door;
     private final InetSocketAddress server;
-    private final Set<Link> links = ConcurrentHashMap.newKeySet();
+    private final Set<Connection> openConnections = ConcurrentHashMap.newKeySet();
     private final Object changed = new Object();
-    private final AtomicReference<@Nullable Losing> lose = new AtomicReference<>();
+    private final AtomicReference<@Nullable ReplyLoss> lose = new AtomicReference<>();
     private volatile Mode requests = Mode.PASS;
     private volatile Mode replies = Mode.PASS;
     private volatile Duration delay = Duration.ZERO;
@@ -114,9 +114,9 @@ public final class TcpProxy implements AutoCloseable {
      * @return reports whether a response was dropped
      */
     public BooleanSupplier loseReplyTo(Predicate<String> request) {
-        Losing losing = new Losing(request);
-        lose.set(losing);
-        return () -> losing.befell;
+        ReplyLoss replyLoss = new ReplyLoss(request);
+        lose.set(replyLoss);
+        return () -> replyLoss.happened;
     }
 
     /**
@@ -139,7 +139,7 @@ public final class TcpProxy implements AutoCloseable {
 
     /** Resets all existing connections. */
     public void cut() {
-        links.forEach(Link::reset);
+        openConnections.forEach(Connection::reset);
     }
 
     /** Delays each request by a random time up to this, until the result is closed. */
@@ -159,10 +159,11 @@ public final class TcpProxy implements AutoCloseable {
      * New connections work. Closing the result resets the dropped ones.
      */
     public AutoCloseable dropSilently(long since) {
-        List<Link> victims =
-                links.stream().filter(link -> link.opened - since >= 0).toList();
-        victims.forEach(link -> link.dropped = true);
-        return () -> victims.forEach(Link::reset);
+        List<Connection> victims = openConnections.stream()
+                .filter(connection -> connection.opened - since >= 0)
+                .toList();
+        victims.forEach(connection -> connection.dropped = true);
+        return () -> victims.forEach(Connection::reset);
     }
 
     /**
@@ -188,14 +189,14 @@ public final class TcpProxy implements AutoCloseable {
 
     private void begin(Fault fault) {
         synchronized (changed) {
-            links.forEach(each -> each.lossy = false);
+            openConnections.forEach(each -> each.lossy = false);
             switch (fault) {
                 case NETWORK_GONE -> {
                     requests(Mode.DROP);
                     replies(Mode.DROP);
                 }
                 case REPLIES_LOST -> replies(Mode.DROP);
-                case REQUESTS_LATE -> links.forEach(each -> each.held = true);
+                case REQUESTS_LATE -> openConnections.forEach(each -> each.held = true);
                 default -> {}
             }
         }
@@ -205,9 +206,9 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     private void end() {
-        List<Link> broken = new ArrayList<>();
+        List<Connection> broken = new ArrayList<>();
         synchronized (changed) {
-            for (Link each : links) {
+            for (Connection each : openConnections) {
                 each.held = false;
                 if (each.lossy) {
                     each.ended = true;
@@ -216,7 +217,7 @@ public final class TcpProxy implements AutoCloseable {
             }
             heal();
         }
-        broken.forEach(Link::reset);
+        broken.forEach(Connection::reset);
     }
 
     /** Forwards all traffic again, including held bytes, and cancels a pending {@link #loseReplyTo(Predicate)}. */
@@ -253,13 +254,13 @@ public final class TcpProxy implements AutoCloseable {
                     reset(client);
                     continue;
                 }
-                Link link = new Link(client, new Socket(server.getAddress(), server.getPort()));
-                links.add(link);
+                Connection connection = new Connection(client, new Socket(server.getAddress(), server.getPort()));
+                openConnections.add(connection);
                 if (door.isClosed()) {
-                    link.reset();
+                    connection.reset();
                 }
-                daemon(link::requests);
-                daemon(link::replies);
+                daemon(connection::requests);
+                daemon(connection::replies);
             } catch (IOException e) {
                 // The server does not run, or this is closed: to the client that is a connection that breaks.
                 if (client != null) {
@@ -278,11 +279,11 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
-    private final class Link {
+    private final class Connection {
         private final Socket client;
         private final Socket server;
         private final long opened = System.nanoTime();
-        private volatile @Nullable Losing losing;
+        private volatile @Nullable ReplyLoss replyLoss;
         private volatile boolean dropped;
 
         // Guarded by changed.
@@ -292,7 +293,7 @@ public final class TcpProxy implements AutoCloseable {
         private boolean lossy;
         private boolean ended;
 
-        Link(Socket client, Socket server) throws IOException {
+        Connection(Socket client, Socket server) throws IOException {
             this.client = client;
             this.server = server;
             client.setTcpNoDelay(true);
@@ -302,7 +303,7 @@ public final class TcpProxy implements AutoCloseable {
         void reset() {
             TcpProxy.reset(client);
             TcpProxy.reset(server);
-            links.remove(this);
+            openConnections.remove(this);
             synchronized (changed) {
                 ended = true;
                 changed.notifyAll();
@@ -314,11 +315,11 @@ public final class TcpProxy implements AutoCloseable {
                 OutputStream out = server.getOutputStream();
                 byte[] bytes = new byte[1 << 16];
                 for (int n = read(client, bytes); n >= 0; n = read(client, bytes)) {
-                    Losing next = lose.get();
+                    ReplyLoss next = lose.get();
                     if (next != null
                             && next.request.test(new String(bytes, 0, n, StandardCharsets.ISO_8859_1))
                             && lose.compareAndSet(next, null)) {
-                        losing = next;
+                        replyLoss = next;
                     }
                     LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(jitter + 1));
                     if (passes(true)) {
@@ -338,9 +339,9 @@ public final class TcpProxy implements AutoCloseable {
                 OutputStream out = client.getOutputStream();
                 byte[] bytes = new byte[1 << 16];
                 for (int n = read(server, bytes); n >= 0; n = read(server, bytes)) {
-                    Losing lost = losing;
+                    ReplyLoss lost = replyLoss;
                     if (lost != null) {
-                        lost.befell = true;
+                        lost.happened = true;
                         return;
                     }
                     Predicate<String> drop = unwanted;
@@ -356,7 +357,7 @@ public final class TcpProxy implements AutoCloseable {
                 }
                 awaitPassage(false);
             } catch (IOException | InterruptedException e) {
-                // One end is gone; so is the link.
+                // One end has closed, so the connection ends.
             } finally {
                 reset();
             }

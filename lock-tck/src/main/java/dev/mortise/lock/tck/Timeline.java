@@ -115,8 +115,8 @@ final class Timeline {
 
     /** A figure's inside: the names of the rows, which stay when the rest is scrolled, and the picture itself. */
     static String of(History history, String id, String title) {
-        Timeline picture = new Timeline(history, id);
-        return picture.events.isEmpty() ? "" : picture.draw(title);
+        Timeline timeline = new Timeline(history, id);
+        return timeline.events.isEmpty() ? "" : timeline.draw(title);
     }
 
     private void hold(Event e) {

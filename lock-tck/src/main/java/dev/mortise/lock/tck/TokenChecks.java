@@ -17,12 +17,12 @@ final class TokenChecks {
     void check(List<ClaimState> all) {
         List<ClaimState> granted = all.stream().filter(l -> l.granted).toList();
         Map<Long, ClaimState> owners = new HashMap<>();
-        for (ClaimState life : granted) {
+        for (ClaimState claim : granted) {
             context.tried(Rule.R5_1);
-            ClaimState other = owners.put(life.token, life);
+            ClaimState other = owners.put(claim.token, claim);
             if (other != null) {
-                context.find(Rule.R5_1, life + " and " + other + " have the same token");
-                free(other, life);
+                context.report(Rule.R5_1, claim + " and " + other + " have the same token");
+                checkAfterFreePeriod(other, claim);
             }
         }
         List<ClaimState> byCall = new ArrayList<>(granted);
@@ -31,8 +31,8 @@ final class TokenChecks {
         byAnswer.sort(Comparator.comparingLong(l -> l.answered));
         ClaimState largest = null;
         int next = 0;
-        for (ClaimState life : byCall) {
-            while (next < byAnswer.size() && byAnswer.get(next).answered < life.first.invoked()) {
+        for (ClaimState claim : byCall) {
+            while (next < byAnswer.size() && byAnswer.get(next).answered < claim.first.invoked()) {
                 ClaimState answered = byAnswer.get(next++);
                 if (largest == null || answered.token > largest.token) {
                     largest = answered;
@@ -40,23 +40,23 @@ final class TokenChecks {
             }
             if (largest != null) {
                 context.tried(Rule.R5_2);
-                if (largest.possibleEnd < life.first.invoked()) {
+                if (largest.possibleEnd < claim.first.invoked()) {
                     context.tried(Rule.R5_5);
                 }
-                if (life.token <= largest.token) {
-                    context.find(
+                if (claim.token <= largest.token) {
+                    context.report(
                             Rule.R5_2,
-                            life + " was requested after " + largest
+                            claim + " was requested after " + largest
                                     + " had been granted, but its token is not larger");
-                    free(largest, life);
+                    checkAfterFreePeriod(largest, claim);
                 }
             }
         }
     }
 
-    private void free(ClaimState before, ClaimState after) {
+    private void checkAfterFreePeriod(ClaimState before, ClaimState after) {
         if (before.possibleEnd < after.first.invoked()) {
-            context.find(
+            context.report(
                     Rule.R5_5,
                     after + " was granted after the lock had been free, and its token is not larger than that of "
                             + before);

@@ -169,11 +169,11 @@ enum Wrong {
 
     /** Whether scenarios find it, in virtual time; else a test with threads, or the whole run. */
     boolean isFoundByScenarios() {
-        boolean directed = BasicRules.has(rule)
+        boolean dedicated = BasicRules.has(rule)
                 || FaultRules.has(rule)
                 || LostResponseRules.has(rule)
                 || FeatureRules.has(rule)
                 || rule.scope == Rule.Scope.ROUTINE;
-        return !REAL.contains(this) && (!directed || this == RELEASES_ALL_NAMES);
+        return !REAL.contains(this) && (!dedicated || this == RELEASES_ALL_NAMES);
     }
 }
