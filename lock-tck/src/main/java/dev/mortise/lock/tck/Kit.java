@@ -152,7 +152,8 @@ final class Kit implements AutoCloseable {
         if (settings.alone() && settings.asked().stream().anyMatch(FaultRules::has)) {
             faultRules();
         }
-        return RoutineRules.judge(rule, store, settings, guarantees());
+        ProxyControls controls = new ProxyControls(TcpProxy::jitterRequests, TcpProxy::dropReplies);
+        return RoutineRules.judge(rule, store, settings, guarantees(), controls);
     }
 
     private RuleResult judgeLostResponses(Rule rule) throws Exception {

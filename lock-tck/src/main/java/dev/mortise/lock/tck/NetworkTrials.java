@@ -25,10 +25,11 @@ final class NetworkTrials {
 
     private NetworkTrials() {}
 
-    static int simultaneousTries(Trial trial) throws Exception {
+    static int simultaneousTries(Trial trial, ProxyControls controls) throws Exception {
         List<LockClient> clients =
                 Stream.generate(() -> trial.client(30)).limit(RIVALS).toList();
-        trial.proxies().forEach(proxy -> trial.closeLater(proxy.jitterRequests(LATENCY)));
+        trial.proxies()
+                .forEach(proxy -> trial.closeLater(controls.jitterRequests().apply(proxy, LATENCY)));
         for (int round = 1; round <= ROUNDS; round++) {
             String name = trial.newName();
             List<CompletableFuture<Optional<Lease>>> tries = clients.stream()
@@ -51,11 +52,13 @@ final class NetworkTrials {
      * One waiter's lock is evicted. If the store sends a notification for that, the proxies drop it from the live
      * connection. Another waiter's lock is released while its connections are dead.
      */
-    static int lostNotifications(Trial trial) throws Exception {
+    static int lostNotifications(Trial trial, ProxyControls controls) throws Exception {
         trial.store()
                 .faults()
                 .flatMap(Faults::notifications)
-                .ifPresent(each -> trial.proxies().forEach(proxy -> trial.closeLater(proxy.dropReplies(each))));
+                .ifPresent(each -> trial.proxies()
+                        .forEach(
+                                proxy -> trial.closeLater(controls.dropReplies().apply(proxy, each))));
         // Its first renewal, which would notice the eviction, comes after the time limit.
         LockClient holder = trial.client(60);
         Lease evicted = trial.hold(holder);
@@ -128,7 +131,7 @@ final class NetworkTrials {
         faults.delayReplies(LATENCY);
         // Past the end of the first renewal's lease, so that each lease needs a second one.
         TimeUnit.NANOSECONDS.sleep(client.lease().toNanos() * 3 / 2);
-        Trial.requireHeld(leases, "at a latency of " + Report.text(LATENCY));
+        Trial.requireHeld(leases, "at a latency of " + Durations.text(LATENCY));
         return LEASES;
     }
 }

@@ -15,7 +15,7 @@ final class RoutineRules {
 
     private RoutineRules() {}
 
-    static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees)
+    static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees, ProxyControls controls)
             throws InterruptedException {
         if (!settings.alone() && rule != Rule.R8_3) {
             return RuleResult.skipped(rule, "faults are not injected into a shared store");
@@ -32,8 +32,8 @@ final class RoutineRules {
                     switch (rule) {
                         case R8_1 -> RestartTrials.waitOutlastsOutages(trial);
                         case R8_2 -> RestartTrials.rollingRestart(trial);
-                        case R8_3 -> NetworkTrials.simultaneousTries(trial);
-                        case R8_4 -> NetworkTrials.lostNotifications(trial);
+                        case R8_3 -> NetworkTrials.simultaneousTries(trial, controls);
+                        case R8_4 -> NetworkTrials.lostNotifications(trial, controls);
                         case R8_5 -> NetworkTrials.droppedIdleConnections(trial);
                         case R8_6 -> NetworkTrials.manyLeases(trial);
                         default -> throw new IllegalArgumentException(rule.number());

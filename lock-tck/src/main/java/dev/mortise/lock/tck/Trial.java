@@ -133,7 +133,7 @@ final class Trial implements AutoCloseable {
         try {
             return future.get(limit.toNanos(), TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            throw new AssertionError(what + " took longer than " + Report.text(limit), e);
+            throw new AssertionError(what + " took longer than " + Durations.text(limit), e);
         } catch (ExecutionException e) {
             throw new AssertionError(
                     what + " failed: "
