@@ -73,7 +73,7 @@ final class AdvisoryAcquisition {
         this.claims = claims;
         this.renewal = renewal;
         this.claim = claim;
-        lease = Dialect.leaseMillis(dialect, claim);
+        lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         name = StoredLayout.encode(claim.name());
         tried = "acquire " + name;
         key = dialect.key(name);

@@ -101,6 +101,6 @@ interface AdvisoryDialect extends Dialect {
     /** What the strategy promises, beside these events that exclusion survives. */
     static Guarantees guarantees(StoreEvent... exclusionSurvives) {
         // The servers count idle milliseconds in 31 bits.
-        return Dialect.guarantees(Duration.ofDays(24), exclusionSurvives);
+        return RowGuarantees.of(Duration.ofDays(24), exclusionSurvives);
     }
 }

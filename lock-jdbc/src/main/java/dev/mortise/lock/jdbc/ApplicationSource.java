@@ -9,7 +9,7 @@ import java.util.regex.Pattern;
 import javax.sql.DataSource;
 
 /** Connections from the application's DataSource, borrowed on our own threads. Thread-safe. */
-final class ApplicationSource implements ServerDialect.Source {
+final class ApplicationSource implements ConnectionSource {
     /** A pool that starts lazily needs time for its first connection. */
     private static final Duration FIRST = Duration.ofSeconds(10);
 

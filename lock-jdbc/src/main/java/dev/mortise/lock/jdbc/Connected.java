@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A connection with the statements prepared on it. Used by one thread at a time. */
 final class Connected {
-    final Dialect.Session session;
+    final Session session;
     private final Map<String, PreparedStatement> statements = new HashMap<>();
 
     /** When it was given back last, in the time of {@link System#nanoTime}; 0 if it never was. */
@@ -24,7 +24,7 @@ final class Connected {
     /** How long a statement may wait for a lock, in milliseconds; 0 where it does not wait. */
     long waits;
 
-    Connected(Dialect.Session session) {
+    Connected(Session session) {
         this.session = session;
     }
 
@@ -77,7 +77,7 @@ final class Connected {
         }
     }
 
-    <T> List<T> query(Dialect.Query query, Reader<T> reader) throws SQLException {
+    <T> List<T> query(Query query, Reader<T> reader) throws SQLException {
         return query(query.sql(), reader, query.parameters().toArray());
     }
 

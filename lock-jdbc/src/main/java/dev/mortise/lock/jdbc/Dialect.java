@@ -1,21 +1,10 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.spi.Claim;
-import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.spi.StoreEvent;
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
-import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Locale;
-import java.util.Objects;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,24 +15,6 @@ import org.jspecify.annotations.Nullable;
  * order given here. A claim's end is rounded up, so that it never comes before {@code since + lease}.
  */
 interface Dialect {
-    /** The version of the layout that these statements read and write. */
-    int FORMAT = 1;
-
-    /** The strategy of {@link TableBackend}, as the option and the column {@code strategy} have it. */
-    String TABLE = "table";
-
-    /** The strategy of {@link AdvisoryBackend}. */
-    String ADVISORY = "advisory";
-
-    /**
-     * The condition for a row that this client understands. Both strategies decide by the row alone, so either may take
-     * over a free or expired row of the other.
-     *
-     * @param alias with its dot, or empty
-     */
-    static String isLockRow(String alias) {
-        return alias + "format = " + FORMAT + " AND " + alias + "strategy IN ('" + TABLE + "', '" + ADVISORY + "')";
-    }
 
     /** What the column {@code strategy} says in rows of these statements. */
     String strategy();
@@ -195,124 +166,4 @@ interface Dialect {
 
     /** How many claims one statement may renew: a power of two. */
     int largestBatch();
-
-    /** A statement and its parameters. */
-    record Query(String sql, List<?> parameters) {}
-
-    interface Request<T> {
-        T send() throws SQLException;
-    }
-
-    /** One connection. Used by one thread at a time. */
-    interface Session {
-        Connection connection();
-
-        /** How long what follows may take, where that can be limited. */
-        void limit(long nanos) throws SQLException;
-
-        /** Does this work with the connection: in a thread that is not interrupted, where the database needs that. */
-        default <T> T run(Callable<T> work) throws SQLException {
-            try {
-                return work.call();
-            } catch (SQLException | RuntimeException e) {
-                throw e;
-            } catch (Exception e) {
-                throw new IllegalStateException(e);
-            }
-        }
-
-        /** The statement, so that the database itself gives it up before that, where its text can say so. */
-        default String limited(String sql) {
-            return sql;
-        }
-
-        /** Whether {@link #limited} puts a statement of its own first, whose result must be skipped. */
-        default boolean hasPreamble() {
-            return false;
-        }
-
-        /** Sends one request, and reads its response. */
-        default <T> T request(Request<T> request) throws SQLException {
-            return request.send();
-        }
-
-        /**
-         * Proves that the other side is still there, where it could have gone unnoticed. Asked before a session is used
-         * that was not used for a while: then a statement need not be sent to find out, with an outcome unknown.
-         */
-        void requireAlive() throws SQLException;
-
-        /**
-         * Proves that what others open under this store's name is still what this connection works in.
-         *
-         * @throws SQLException if it is not: then what it answered means nothing
-         */
-        void requireSameStore() throws SQLException;
-
-        void close();
-
-        /** After this, which closes what was prepared on it: before its connection, which others may go on using. */
-        default void close(Runnable first) {
-            first.run();
-            close();
-        }
-    }
-
-    /** What the strategy promises on every database, beside these events that exclusion survives. */
-    static Guarantees guarantees(StoreEvent... exclusionSurvives) {
-        return guarantees(Duration.ofDays(365), exclusionSurvives);
-    }
-
-    /** The row decides in both strategies, so they differ only in the longest lease. */
-    static Guarantees guarantees(Duration longestLease, StoreEvent... exclusionSurvives) {
-        return Guarantees.builder(Consistency.DATABASE)
-                // Never a clock step (a lease ends by the wall clock), nor the loss of the table.
-                .exclusionSurvives(exclusionSurvives)
-                // A new token is larger than the row's and not below the clock's microseconds: it takes the loss of the
-                // row, and a clock set back by more than that row's age, to see a token again.
-                .tokensSurvive(
-                        StoreEvent.RELEASE_AND_EXPIRY,
-                        StoreEvent.CLIENT_CRASH,
-                        StoreEvent.CONNECTION_LOSS,
-                        StoreEvent.STORE_RESTART,
-                        StoreEvent.RESTART_WITHOUT_DATA,
-                        StoreEvent.STORE_CLOCK_STEP)
-                .leases(Duration.ofMillis(100), longestLease, Duration.ofMillis(1))
-                // The row ends at the very millisecond. What is added is the way from the arrival of a request to the
-                // reading of the clock inside its statement: microseconds, and a pause of the machine.
-                .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0
-                        ? Duration.ofMillis(150)
-                        : lease.plusMillis(50))
-                .fair(false)
-                .outlivesClient(true)
-                .marks(true)
-                .lists(true)
-                .build();
-    }
-
-    /** The claim's lease in whole milliseconds, rounded up and raised to the shortest. */
-    static long leaseMillis(Dialect dialect, Claim claim) {
-        Guarantees g = dialect.guarantees();
-        if (claim.lease().compareTo(g.longestLease()) > 0) {
-            throw new IllegalArgumentException("lease must be at most " + g.longestLease() + ": " + claim.lease());
-        }
-        long millis = claim.lease().plusNanos(999_999).toMillis();
-        return Math.max(millis, g.shortestLease().toMillis());
-    }
-
-    /** The statement that makes {@code table}, from the DDL that is shipped as {@code resource}. */
-    static String ddl(String resource, String table) {
-        try (InputStream in = Objects.requireNonNull(Dialect.class.getResourceAsStream(resource), resource)) {
-            String text = new String(in.readAllBytes(), StandardCharsets.UTF_8).replaceAll("(?m)--.*$", "");
-            for (String statement : text.split(";", -1)) {
-                String stripped = statement.strip();
-                if (stripped.toLowerCase(Locale.ROOT).startsWith("create table if not exists " + table)) {
-                    return stripped;
-                }
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        throw new IllegalStateException(resource + " has no table " + table);
-    }
 }

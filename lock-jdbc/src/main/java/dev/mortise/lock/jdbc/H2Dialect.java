@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
+
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
@@ -31,9 +34,9 @@ final class H2Dialect extends ServerDialect {
 
     /** What was committed within the last half second may be lost with the server, and is never flushed by a commit. */
     static final Guarantees GUARANTEES =
-            Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    private static final String OURS = Dialect.isLockRow("l.");
+    private static final String OURS = StoredLayout.isLockRow("l.");
 
     /** Rounded down. */
     private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
@@ -56,7 +59,7 @@ final class H2Dialect extends ServerDialect {
     private final String renew;
 
     /** In this schema; null for the default one, by whatever name. */
-    H2Dialect(ServerDialect.Source source, @Nullable String schema, LockTable lockTable) {
+    H2Dialect(ConnectionSource source, @Nullable String schema, LockTable lockTable) {
         super(source, lockTable, TABLE);
         if (schema != null && (schema.isEmpty() || schema.length() > 256)) {
             throw new IllegalArgumentException("schema must be a name of 1 to 256 characters");
@@ -501,15 +504,4 @@ final class H2Dialect extends ServerDialect {
     public int largestBatch() {
         return 1024;
     }
-
-    // ---- The fence -----------------------------------------------------------------------------------------------
-
-    /** {@link JdbcFence}: in resource, token; out the token if it is not older than the row's. */
-    static final String RAISE = "SELECT token FROM FINAL TABLE (MERGE INTO mortise_fence f USING (SELECT CAST(? AS"
-            + " VARCHAR(1536)) AS r, CAST(? AS BIGINT) AS t) q ON f.resource = q.r"
-            + " WHEN MATCHED AND q.t >= f.token THEN UPDATE SET token = q.t"
-            + " WHEN NOT MATCHED THEN INSERT (resource, token) VALUES (q.r, q.t))";
-
-    /** In resource; out the largest token that it has seen. */
-    static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?";
 }

@@ -22,8 +22,8 @@ public final class H2Provider implements BackendProvider {
 
     private static final Option<String> STRATEGY = Option.choice(
             "strategy",
-            Dialect.TABLE,
-            List.of(Dialect.TABLE),
+            StoredLayout.TABLE,
+            List.of(StoredLayout.TABLE),
             "How locks are stored: table (a row that expires by the database's clock).");
 
     private static final Option<String> SCHEMA = Option.text(
@@ -58,7 +58,7 @@ public final class H2Provider implements BackendProvider {
     }
 
     /** Connections of our own. */
-    static final class Url implements ServerDialect.Source {
+    static final class Url implements ConnectionSource {
         private final String store;
         private final String url;
         private final StoreUri uri;

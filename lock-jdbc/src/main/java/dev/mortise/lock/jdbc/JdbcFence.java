@@ -89,29 +89,29 @@ public final class JdbcFence {
         switch (database) {
             case "SQLite" -> {
                 passed = raiseOrCreate(transaction, name, token);
-                newest = SqliteDialect.NEWEST;
+                newest = FenceStatements.SQLITE_NEWEST;
             }
             case "PostgreSQL" -> {
-                passed = raise(transaction, PostgresDialect.RAISE, name, token);
-                newest = PostgresDialect.NEWEST;
+                passed = raise(transaction, FenceStatements.POSTGRES_RAISE, name, token);
+                newest = FenceStatements.POSTGRES_NEWEST;
             }
             case "MariaDB" -> {
-                passed = raise(transaction, MariaDbDialect.RAISE, name, token);
-                newest = MariaDbDialect.NEWEST;
+                passed = raise(transaction, FenceStatements.MARIADB_RAISE, name, token);
+                newest = FenceStatements.MARIADB_NEWEST;
             }
             case "MySQL" -> {
-                try (PreparedStatement statement = transaction.prepareStatement(MySqlDialect.RAISE_FENCE)) {
+                try (PreparedStatement statement = transaction.prepareStatement(FenceStatements.MYSQL_RAISE)) {
                     statement.setString(1, name);
                     statement.setLong(2, token);
                     statement.setLong(3, token);
                     statement.executeUpdate();
                 }
-                newest = MariaDbDialect.NEWEST;
+                newest = FenceStatements.MARIADB_NEWEST;
                 passed = newest(transaction, newest, name) == token;
             }
             case "H2" -> {
                 passed = raiseTwice(transaction, name, token);
-                newest = H2Dialect.NEWEST;
+                newest = FenceStatements.H2_NEWEST;
             }
             default ->
                 throw new SQLFeatureNotSupportedException(
@@ -124,28 +124,28 @@ public final class JdbcFence {
 
     private static boolean raiseOrCreate(Connection transaction, String name, long token) throws SQLException {
         try {
-            return raise(transaction, SqliteDialect.RAISE, name, token);
+            return raise(transaction, FenceStatements.SQLITE_RAISE, name, token);
         } catch (SQLException e) {
             if (!SqliteDialect.isMissingTable(e)) {
                 throw e;
             }
             // Not before the check: CREATE TABLE IF NOT EXISTS reads, and after a read SQLite may refuse the write.
             try (Statement statement = transaction.createStatement()) {
-                statement.execute(Dialect.ddl(SqliteDialect.DDL, "mortise_fence"));
+                statement.execute(Ddl.createTable(SqliteDialect.DDL, "mortise_fence"));
             }
-            return raise(transaction, SqliteDialect.RAISE, name, token);
+            return raise(transaction, FenceStatements.SQLITE_RAISE, name, token);
         }
     }
 
     /** H2 fails when another transaction has made the same row since it looked; the transaction goes on. */
     private static boolean raiseTwice(Connection transaction, String name, long token) throws SQLException {
         try {
-            return raise(transaction, H2Dialect.RAISE, name, token);
+            return raise(transaction, FenceStatements.H2_RAISE, name, token);
         } catch (SQLException e) {
             if (e.getErrorCode() != H2Dialect.DUPLICATE) {
                 throw e;
             }
-            return raise(transaction, H2Dialect.RAISE, name, token);
+            return raise(transaction, FenceStatements.H2_RAISE, name, token);
         }
     }
 

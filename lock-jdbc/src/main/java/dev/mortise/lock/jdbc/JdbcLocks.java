@@ -121,7 +121,7 @@ public final class JdbcLocks {
         }
         Map<String, String> all = withoutCreating(given.options());
         all.remove(ServerOptions.SESSIONS.name());
-        all.put(ServerOptions.STRATEGY.name(), Dialect.TABLE);
+        all.put(ServerOptions.STRATEGY.name(), StoredLayout.TABLE);
         given.user().ifPresent(user -> all.put("user", user));
         given.password().ifPresent(password -> all.put("password", password));
         BackendContext context = BackendContext.of(System::nanoTime, given.get(ClientOptions.CALL_TIMEOUT));

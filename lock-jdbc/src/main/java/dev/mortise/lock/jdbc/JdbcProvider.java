@@ -15,8 +15,8 @@ public final class JdbcProvider implements BackendProvider {
 
     private static final Option<String> STRATEGY = Option.choice(
             "strategy",
-            Dialect.TABLE,
-            List.of(Dialect.TABLE),
+            StoredLayout.TABLE,
+            List.of(StoredLayout.TABLE),
             "How locks are stored: table (a row that expires by the database's clock).");
 
     /** For {@link java.util.ServiceLoader}. */
@@ -43,7 +43,7 @@ public final class JdbcProvider implements BackendProvider {
                     + ": remove them; write permission on the file controls access");
         }
         String strategy = uri.get(STRATEGY);
-        if (!strategy.equals(Dialect.TABLE)) {
+        if (!strategy.equals(StoredLayout.TABLE)) {
             throw new IllegalArgumentException("strategy " + strategy + " is not supported by " + SQLITE);
         }
         return TableBackend.open(new SqliteDialect(uri), context);

@@ -23,7 +23,8 @@ record Listing(String query) {
     static Listing of(String table, String now, String name, String text, String limit) {
         return new Listing("SELECT format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, name FROM "
                 + table
-                + " WHERE " + name + " >= " + text + " AND " + name + " < " + text + " AND " + Dialect.isLockRow("")
+                + " WHERE " + name + " >= " + text + " AND " + name + " < " + text + " AND "
+                + StoredLayout.isLockRow("")
                 + " AND owner IS NOT NULL AND until_ms > " + now + " ORDER BY name " + limit);
     }
 

@@ -42,6 +42,6 @@ record LockTable(String name, boolean create) {
                     "create it first, with the statement for " + USUAL_NAME + " in the bundled " + resource,
                     null);
         }
-        return Dialect.ddl(resource, USUAL_NAME).replace("EXISTS " + USUAL_NAME, "EXISTS " + qualified);
+        return Ddl.createTable(resource, USUAL_NAME).replace("EXISTS " + USUAL_NAME, "EXISTS " + qualified);
     }
 }

@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.ADVISORY;
+
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -38,7 +40,7 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
 
     private static final String RELEASE = "EXECUTE mortise_release USING ?, ?";
 
-    MariaDbAdvisory(ServerDialect.Source source, LockTable lockTable) {
+    MariaDbAdvisory(ConnectionSource source, LockTable lockTable) {
         super(source, null, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
     }
 

@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
+
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -24,7 +27,7 @@ class MariaDbDialect extends ServerDialect {
     static final String DDL = "mariadb.sql";
 
     /** With settings under which what was committed is on the disk. */
-    static final Guarantees GUARANTEES = Dialect.guarantees(
+    static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
@@ -32,7 +35,7 @@ class MariaDbDialect extends ServerDialect {
 
     /** Without: a crash of the server or its machine may bring a row back as it was some time before. */
     static final Guarantees NOT_DURABLE =
-            Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
 
@@ -68,13 +71,13 @@ class MariaDbDialect extends ServerDialect {
     private volatile String isolation = "tx_isolation";
 
     /** The strategy {@code table}. */
-    MariaDbDialect(ServerDialect.Source source, @Nullable String database, LockTable lockTable) {
+    MariaDbDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
         this(source, database, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
     /** Promises the one or the other, as the server has it. */
     MariaDbDialect(
-            ServerDialect.Source source,
+            ConnectionSource source,
             @Nullable String database,
             LockTable lockTable,
             String strategy,
@@ -595,13 +598,4 @@ class MariaDbDialect extends ServerDialect {
         // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
         return 1024;
     }
-
-    // ---- The fence -----------------------------------------------------------------------------------------------
-
-    /** {@link JdbcFence}: in resource, token; out the largest token that the row has now. */
-    static final String RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
-            + " ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)) RETURNING token";
-
-    /** In resource; out the largest token that it has seen. */
-    static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";
 }

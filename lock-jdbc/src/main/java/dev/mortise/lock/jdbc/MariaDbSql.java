@@ -1,6 +1,6 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.Dialect.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
 
 import dev.mortise.lock.jdbc.Dialect.Statements;
 
@@ -76,14 +76,14 @@ final class MariaDbSql {
         // MySQL cannot lock the JSON table, and MariaDB has no OF.
         String skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
         table = quoted(database) + "." + (tableName.equals(LockTable.USUAL_NAME) ? tableName : quoted(tableName));
-        ours = Dialect.isLockRow("l.");
+        ours = StoredLayout.isLockRow("l.");
         String insert = "INSERT INTO " + table + COLUMNS;
         String t = quoted(tableName) + ".";
 
         // Judged once, by the row as it is locked, into the sign of the token: the assignments run from left to
         // right, see the values of those before them, and each would read the clock anew.
         String judge = " ON DUPLICATE KEY UPDATE"
-                + " token = IF(" + Dialect.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
+                + " token = IF(" + StoredLayout.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
                 + "owner = VALUES(owner) OR " + t + "until_ms <= " + NOW + "),"
                 + " IF(" + t + "owner = VALUES(owner) AND " + t + "until_ms > " + NOW + ", " + t + "token,"
                 + " GREATEST(" + t + "token + 1, " + MICROS + ")), -" + t + "token),"

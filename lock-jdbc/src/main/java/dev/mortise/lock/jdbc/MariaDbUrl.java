@@ -13,7 +13,7 @@ import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** Connections of our own to the server of a JDBC URL of MariaDB or MySQL, with settings of our own. */
-final class MariaDbUrl implements ServerDialect.Source {
+final class MariaDbUrl implements ConnectionSource {
     /** Spellings that both drivers take or ignore without declaring them. */
     private static final Set<String> UNDECLARED = Set.of(
             "usessl",

@@ -36,12 +36,12 @@ record Marks(String raise, String read, String insert, String confirm) {
         String lease = "CASE WHEN " + guard + " THEN 0 END";
         String update = "UPDATE " + table + " SET lease_ms = " + lease;
         String where =
-                " WHERE name = " + text + " AND format = " + Dialect.FORMAT + " AND strategy = '" + STRATEGY + "'";
+                " WHERE name = " + text + " AND format = " + StoredLayout.FORMAT + " AND strategy = '" + STRATEGY + "'";
         return new Marks(
                 update + ", token = ?, owner = " + text + where + " AND owner <> " + text + " AND token <= ?",
                 "SELECT format, strategy, owner, token FROM " + table + " WHERE name = " + text,
                 "INSERT INTO " + table + " (name, format, strategy, token, owner, lease_ms, until_ms) VALUES (" + text
-                        + ", " + Dialect.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", " + lease + ", " + NEVER
+                        + ", " + StoredLayout.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", " + lease + ", " + NEVER
                         + ")",
                 update + where + " AND owner = " + text);
     }
@@ -95,7 +95,7 @@ record Marks(String raise, String read, String insert, String confirm) {
         if (!rows.get(0).known()) {
             throw new LockStoreException(
                     dialect.store(),
-                    tried + ": its row is not a mark of format " + Dialect.FORMAT,
+                    tried + ": its row is not a mark of format " + StoredLayout.FORMAT,
                     "use the same version of Mortise in all clients of this store, or delete that row",
                     false,
                     null);
@@ -122,7 +122,7 @@ record Marks(String raise, String read, String insert, String confirm) {
         static Mark of(ResultSet row) throws SQLException {
             String owner = row.getString(3);
             return new Mark(
-                    row.getInt(1) == Dialect.FORMAT && STRATEGY.equals(row.getString(2)) && owner != null,
+                    row.getInt(1) == StoredLayout.FORMAT && STRATEGY.equals(row.getString(2)) && owner != null,
                     String.valueOf(owner),
                     row.getLong(4));
         }

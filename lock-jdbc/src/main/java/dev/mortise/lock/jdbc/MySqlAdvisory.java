@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.ADVISORY;
+
 import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -10,7 +12,7 @@ import java.util.List;
 final class MySqlAdvisory extends MySqlDialect implements NamedLocks {
     private static final String AWAIT = "SELECT GET_LOCK(?, ?), CONNECTION_ID()";
 
-    MySqlAdvisory(Source source, LockTable lockTable) {
+    MySqlAdvisory(ConnectionSource source, LockTable lockTable) {
         super(source, lockTable, ADVISORY, MariaDbAdvisory.GUARANTEES, MariaDbAdvisory.NOT_DURABLE);
     }
 

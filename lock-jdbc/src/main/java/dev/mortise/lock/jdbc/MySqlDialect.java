@@ -52,11 +52,12 @@ class MySqlDialect extends MariaDbDialect {
     private volatile @Nullable MySqlSql sql;
 
     /** The strategy {@code table}. */
-    MySqlDialect(Source source, @Nullable String database, LockTable lockTable) {
+    MySqlDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
         super(source, database, lockTable);
     }
 
-    MySqlDialect(Source source, LockTable lockTable, String strategy, Guarantees whenDurable, Guarantees whenNot) {
+    MySqlDialect(
+            ConnectionSource source, LockTable lockTable, String strategy, Guarantees whenDurable, Guarantees whenNot) {
         super(source, null, lockTable, strategy, whenDurable, whenNot);
     }
 
@@ -239,8 +240,4 @@ class MySqlDialect extends MariaDbDialect {
         db.update(write.sql(), write.parameters().toArray());
         return db.query(sql().renewed, reader, write.parameters().get(0), before);
     }
-
-    /** {@link JdbcFence}: in resource, token, token. {@link #NEWEST} then reads the row. */
-    static final String RAISE_FENCE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
-            + " ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)";
 }

@@ -52,7 +52,7 @@ final class MySqlSql {
                 shared.statements.pruning(),
                 shared.statements.marks(),
                 shared.statements.listing());
-        insert = "INSERT INTO " + table + COLUMNS + " SELECT " + text + ", " + Dialect.FORMAT + ", '" + strategy
+        insert = "INSERT INTO " + table + COLUMNS + " SELECT " + text + ", " + StoredLayout.FORMAT + ", '" + strategy
                 + "', LAST_INSERT_ID(" + MICROS + "), " + text + ", ?, " + until("?")
                 + " FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM " + table + " l WHERE l.name = " + text + ")";
         renew = shared.renewing + " ON DUPLICATE KEY UPDATE until_ms = " + until(table + ".lease_ms");

@@ -11,7 +11,7 @@ import java.sql.Statement;
  * @param id what the server must call it at every statement
  * @param prepared whether the statements on the row are prepared in it
  */
-record NamedSession(Dialect.Session session, long id, boolean prepared) implements Dialect.Session {
+record NamedSession(Session session, long id, boolean prepared) implements Session {
 
     /** The session's id. Refuses a proxy, which announces another id at connect than the server uses. */
     static long directId(Connection connection) throws SQLException {
@@ -52,7 +52,7 @@ record NamedSession(Dialect.Session session, long id, boolean prepared) implemen
     }
 
     @Override
-    public <T> T request(Dialect.Request<T> request) throws SQLException {
+    public <T> T request(Request<T> request) throws SQLException {
         return session.request(request);
     }
 

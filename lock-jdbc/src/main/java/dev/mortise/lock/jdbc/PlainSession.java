@@ -7,7 +7,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** A connection of our own, or one of the application's, which is given back as it was or evicted. */
-abstract class PlainSession implements Dialect.Session {
+abstract class PlainSession implements Session {
     /** The least time for restoring settings, so that a call near its deadline does not break the connection. */
     private static final int RESTORE_MILLIS = 1000;
 
@@ -79,7 +79,7 @@ abstract class PlainSession implements Dialect.Session {
     void abandoned() {}
 
     @Override
-    public <T> T request(Dialect.Request<T> request) throws SQLException {
+    public <T> T request(Request<T> request) throws SQLException {
         try {
             return request.send();
         } catch (SQLException e) {

@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.ADVISORY;
+
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
@@ -85,7 +87,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     /** Whether the server's system can tell it that a client has gone. */
     private volatile boolean checksConnections = true;
 
-    PostgresAdvisory(Source source, String schema, LockTable lockTable, Duration callTimeout) {
+    PostgresAdvisory(ConnectionSource source, String schema, LockTable lockTable, Duration callTimeout) {
         super(source, schema, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
         this.callTimeout = callTimeout;
     }

@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
+
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -21,7 +24,7 @@ class PostgresDialect extends ServerDialect {
     static final String DDL = "postgresql.sql";
 
     /** With settings under which what was committed is on the disk. */
-    static final Guarantees GUARANTEES = Dialect.guarantees(
+    static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
@@ -29,7 +32,7 @@ class PostgresDialect extends ServerDialect {
 
     /** Without: a crash of the server may bring a row back as it was some time before. */
     static final Guarantees NOT_DURABLE =
-            Dialect.guarantees(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     private static final int OLDEST = 14;
 
@@ -80,13 +83,13 @@ class PostgresDialect extends ServerDialect {
     /** Whether sessions default to another isolation than READ COMMITTED. */
     private volatile boolean isolate;
 
-    PostgresDialect(Source source, String schema, LockTable lockTable) {
+    PostgresDialect(ConnectionSource source, String schema, LockTable lockTable) {
         this(source, schema, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
     /** The same for another strategy. */
     PostgresDialect(
-            Source source,
+            ConnectionSource source,
             String schema,
             LockTable lockTable,
             String strategy,
@@ -102,7 +105,7 @@ class PostgresDialect extends ServerDialect {
         quoted = '"' + schema.replace("\"", "\"\"") + '"';
         tableName = lockTable.name().toLowerCase(Locale.ROOT);
         table = quoted + (tableName.equals(LockTable.USUAL_NAME) ? "." + tableName : ".\"" + tableName + '"');
-        ours = Dialect.isLockRow("l.");
+        ours = StoredLayout.isLockRow("l.");
         // Who would lose does not get as far as the row: locking it would be a write, with a commit on the disk.
         String acquire = acquire("NOT EXISTS (SELECT 1 FROM " + table
                 + " l WHERE l.name = q.name AND l.owner <> q.owner" + " AND l.until_ms > " + NOW + ")");
@@ -457,14 +460,4 @@ class PostgresDialect extends ServerDialect {
         // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
         return 1024;
     }
-
-    // ---- The fence -----------------------------------------------------------------------------------------------
-
-    /** {@link JdbcFence}: in resource, token; out one row if that token is not older than the row's. */
-    static final String RAISE = "INSERT INTO mortise_fence AS f (resource, token) VALUES (?, ?)"
-            + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= f.token"
-            + " RETURNING f.token";
-
-    /** In resource; out the largest token that it has seen. */
-    static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?";
 }

@@ -37,7 +37,7 @@ final class PostgresSession extends PlainSession {
         TIMER.allowCoreThreadTimeOut(true);
     }
 
-    private final ServerDialect.Source source;
+    private final ConnectionSource source;
     private final boolean isolate;
 
     /** Unlike the driver's connection and statements, this can send a cancel request after the socket has closed. */
@@ -69,7 +69,7 @@ final class PostgresSession extends PlainSession {
     }
 
     @Override
-    public <T> T request(Dialect.Request<T> request) throws SQLException {
+    public <T> T request(Request<T> request) throws SQLException {
         AtomicBoolean running = new AtomicBoolean(true);
         Future<?> timeout = TIMER.schedule(
                 () -> {

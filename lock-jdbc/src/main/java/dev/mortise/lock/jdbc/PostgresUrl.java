@@ -13,7 +13,7 @@ import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** Connections of our own to the server of a JDBC URL, with settings of our own. */
-final class PostgresUrl implements ServerDialect.Source {
+final class PostgresUrl implements ConnectionSource {
     private static final String PREFIX = "jdbc:postgresql:";
 
     private final String store;
@@ -39,7 +39,7 @@ final class PostgresUrl implements ServerDialect.Source {
         query = question < 0 ? "" : verbatim.substring(question + 1);
         user = uri.user().orElse(null);
         this.uri = uri;
-        advisory = uri.get(ServerOptions.STRATEGY).equals(Dialect.ADVISORY);
+        advisory = uri.get(ServerOptions.STRATEGY).equals(StoredLayout.ADVISORY);
         this.callTimeout = callTimeout;
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {

@@ -21,7 +21,8 @@ record Pruning(String boundary, String delete) {
         return new Pruning(
                 "SELECT name FROM " + table + " WHERE name > " + name + " ORDER BY name LIMIT 1 OFFSET " + (PAGE - 1),
                 "DELETE FROM " + table + " WHERE name > " + name + " AND name <= " + name + " AND "
-                        + Dialect.isLockRow("") + " AND (owner IS NULL OR until_ms < " + now + ") AND token < (" + now
+                        + StoredLayout.isLockRow("") + " AND (owner IS NULL OR until_ms < " + now + ") AND token < ("
+                        + now
                         + " - ?) * 1000");
     }
 

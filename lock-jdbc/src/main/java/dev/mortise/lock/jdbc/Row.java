@@ -39,12 +39,14 @@ final class Row {
 
     /** Refuses a row of an unknown format or strategy. */
     void requireOurs(Dialect dialect, String tried) {
-        if (format != Dialect.FORMAT || !(Dialect.TABLE.equals(strategy) || Dialect.ADVISORY.equals(strategy))) {
+        if (format != StoredLayout.FORMAT
+                || !(StoredLayout.TABLE.equals(strategy) || StoredLayout.ADVISORY.equals(strategy))) {
             throw new LockStoreException(
                     dialect.store(),
                     tried + ": its row has format " + format + " and strategy " + strategy
-                            + ", but this client supports format " + Dialect.FORMAT + " and strategy " + Dialect.TABLE
-                            + " or " + Dialect.ADVISORY,
+                            + ", but this client supports format " + StoredLayout.FORMAT + " and strategy "
+                            + StoredLayout.TABLE
+                            + " or " + StoredLayout.ADVISORY,
                     "use the same version of Mortise in all clients of this store",
                     false,
                     null);

@@ -8,27 +8,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 /** What databases with sessions have in common, of which many are open at once. */
 abstract class ServerDialect implements Dialect {
 
-    /** Where connections come from, and what is done to them so that our statements run as they must. */
-    interface Source {
-        /** The store as people know it, without secrets. */
-        String store();
-
-        /** Whether connections are ours, with settings of our own. */
-        boolean own();
-
-        Connection connect(long nanos) throws SQLException;
-
-        /** See {@link Dialect#connectTime}. */
-        default Duration connectTime() {
-            return Duration.ZERO;
-        }
-
-        /** Whether this connection is lent to nobody else, so that a transaction in it is the pool's. */
-        default boolean isExclusive(Connection connection) {
-            return false;
-        }
-    }
-
     /** The server is not the product of this dialect. */
     static final class OtherProduct extends Refusal {
         private static final long serialVersionUID = 1;
@@ -38,13 +17,13 @@ abstract class ServerDialect implements Dialect {
         }
     }
 
-    final Source source;
+    final ConnectionSource source;
     final LockTable lockTable;
     private final String strategy;
     private volatile boolean declaredDurable = true;
     private final AtomicBoolean durableNow = new AtomicBoolean(true);
 
-    ServerDialect(Source source, LockTable lockTable, String strategy) {
+    ServerDialect(ConnectionSource source, LockTable lockTable, String strategy) {
         this.lockTable = lockTable;
         this.source = source;
         this.strategy = strategy;

@@ -8,8 +8,8 @@ import java.util.List;
 final class ServerOptions {
     static final Option<String> STRATEGY = Option.choice(
             "strategy",
-            Dialect.ADVISORY,
-            List.of(Dialect.ADVISORY, Dialect.TABLE),
+            StoredLayout.ADVISORY,
+            List.of(StoredLayout.ADVISORY, StoredLayout.TABLE),
             "How locks are stored: advisory (a row, with waiters queued on the server's advisory lock) or"
                     + " table (a row only).");
 
@@ -31,7 +31,7 @@ final class ServerOptions {
         if (!uri.scheme().equals(scheme)) {
             throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + scheme);
         }
-        boolean advisory = uri.get(STRATEGY).equals(Dialect.ADVISORY);
+        boolean advisory = uri.get(STRATEGY).equals(StoredLayout.ADVISORY);
         if (!advisory && uri.options().containsKey(SESSIONS.name())) {
             throw new IllegalArgumentException("option sessions does not apply to strategy=table: remove it");
         }

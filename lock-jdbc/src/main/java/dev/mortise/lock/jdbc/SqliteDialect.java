@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
+
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -28,7 +31,7 @@ import org.jspecify.annotations.Nullable;
 final class SqliteDialect implements Dialect {
     static final String DDL = "sqlite.sql";
 
-    static final Guarantees GUARANTEES = Dialect.guarantees(
+    static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
@@ -37,7 +40,7 @@ final class SqliteDialect implements Dialect {
     /** The wall clock in milliseconds. SQLite reads it once a statement, when first asked: after it has its locks. */
     private static final String NOW = "CAST(round(unixepoch('subsec') * 1000) AS INTEGER)";
 
-    private static final String OURS = Dialect.isLockRow("");
+    private static final String OURS = StoredLayout.isLockRow("");
 
     /** Rounded up by the millisecond that NOW may have been rounded down by. */
     private static String until(String lease) {
@@ -78,14 +81,6 @@ final class SqliteDialect implements Dialect {
             + " WHERE name = ?1 AND owner = ?2 AND " + OURS
             + " AND until_ms > " + until("lease_ms")
             + " RETURNING 1";
-
-    /** {@link JdbcFence}: in resource, token; out one row if that token is not older than the row's. */
-    static final String RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?1, ?2)"
-            + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= token"
-            + " RETURNING token";
-
-    /** In resource; out the largest token that it has seen. */
-    static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?1";
 
     /** Settings that the lock depends on, with what SQLite must answer. Set by us, whatever the URL says. */
     private static final Map<String, String[]> SETTINGS = Map.of(

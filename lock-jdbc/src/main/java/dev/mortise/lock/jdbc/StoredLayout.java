@@ -9,6 +9,15 @@ import org.jspecify.annotations.Nullable;
  * statements are in each {@link Dialect}.
  */
 final class StoredLayout {
+    /** The version of the layout that this client reads and writes. */
+    static final int FORMAT = 1;
+
+    /** The name of the strategy that uses only a row, in the option and in the column {@code strategy}. */
+    static final String TABLE = "table";
+
+    /** The name of the strategy that also queues waiters on the server's advisory lock. */
+    static final String ADVISORY = "advisory";
+
     /** The smallest encoded name. */
     static final String FIRST = "!";
 
@@ -19,6 +28,16 @@ final class StoredLayout {
     private static final int LONGEST_MARK = 1536;
 
     private StoredLayout() {}
+
+    /**
+     * The condition for a row that this client understands. Both strategies decide by the row alone, so either may take
+     * over a free or expired row of the other.
+     *
+     * @param alias with its dot, or empty
+     */
+    static String isLockRow(String alias) {
+        return alias + "format = " + FORMAT + " AND " + alias + "strategy IN ('" + TABLE + "', '" + ADVISORY + "')";
+    }
 
     /**
      * Encodes the name as printable ASCII, so that no database normalizes, truncates or pads it. The column only has

@@ -43,7 +43,7 @@ final class TableAcquisition {
      * result is returned.
      */
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        long lease = Dialect.leaseMillis(dialect, claim);
+        long lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         String name = StoredLayout.encode(claim.name());
         String tried = "acquire " + name;
         Call call = connections.forAcquire(patience);
@@ -95,7 +95,7 @@ final class TableAcquisition {
         if (!held.name().equals(heir.name())) {
             throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
-        long lease = Dialect.leaseMillis(dialect, heir);
+        long lease = RowGuarantees.leaseMillis(dialect.guarantees(), heir);
         String name = StoredLayout.encode(heir.name());
         String tried = "adopt " + name;
         return connections.uninterrupted(call -> {

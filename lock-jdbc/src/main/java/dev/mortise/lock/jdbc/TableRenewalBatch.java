@@ -63,7 +63,7 @@ final class TableRenewalBatch {
         } else if (!silent.isEmpty()) {
             // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
-                Dialect.Query whether = dialect.ended(
+                Query whether = dialect.ended(
                         silent.stream().map(key -> grant(asked, key)).toList());
                 if (whether != null) {
                     ask((db, grants, reader) -> db.query(whether, reader), silent, asked, call, live, ended);

@@ -64,7 +64,7 @@ class AdvisoryHandoverTest {
         if (store instanceof PostgresStore postgres) {
             return new PostgresAdvisory(postgres.source(timeout, c -> c), postgres.schema, TestStore.TABLE, timeout);
         }
-        ServerDialect.Source source = ((MariaDbStore) store).source(timeout, c -> c);
+        ConnectionSource source = ((MariaDbStore) store).source(timeout, c -> c);
         return kind == TestStore.Kind.MYSQL_ADVISORY
                 ? new MySqlAdvisory(source, TestStore.TABLE)
                 : new MariaDbAdvisory(source, TestStore.TABLE);

@@ -60,7 +60,7 @@ class FenceIsolationTest {
                 s.execute("PRAGMA journal_mode = WAL");
             }
         } else {
-            store.change(Dialect.ddl(kind.name().toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
+            store.change(Ddl.createTable(kind.name().toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
         }
         store.change("CREATE TABLE account (cents bigint NOT NULL)");
         store.change("INSERT INTO account VALUES (0)");

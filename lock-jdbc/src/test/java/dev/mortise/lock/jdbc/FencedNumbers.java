@@ -32,7 +32,7 @@ public final class FencedNumbers implements ProtectedResource {
                 case "MySQL" -> MySqlDialect.MYSQL_DDL;
                 default -> H2Dialect.DDL;
             };
-            statement.execute(Dialect.ddl(ddl, "mortise_fence"));
+            statement.execute(Ddl.createTable(ddl, "mortise_fence"));
             statement.execute("CREATE TABLE tck_number (lock_name VARCHAR(200) PRIMARY KEY, held BIGINT NOT NULL)");
         }
     }

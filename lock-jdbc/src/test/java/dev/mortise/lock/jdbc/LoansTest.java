@@ -33,8 +33,8 @@ final class LoansTest {
     }
 
     private Connected borrow() {
-        Connected db = new Connected((Dialect.Session) Proxy.newProxyInstance(
-                getClass().getClassLoader(), new Class<?>[] {Dialect.Session.class}, (proxy, method, arguments) -> {
+        Connected db = new Connected((Session) Proxy.newProxyInstance(
+                getClass().getClassLoader(), new Class<?>[] {Session.class}, (proxy, method, arguments) -> {
                     assertThat(method.getName()).isEqualTo("close");
                     returned.incrementAndGet();
                     return null;

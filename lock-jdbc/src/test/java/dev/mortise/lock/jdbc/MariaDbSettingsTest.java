@@ -366,7 +366,7 @@ class MariaDbSettingsTest {
             assertThat(rows(c, dialect.statements().clamp(), "x1", "o~1")).isLessThan(10);
             assertThat(rows(c, dialect.statements().adopt(), "x1", "o~1", 1L, "h~1", 1000L))
                     .isLessThan(10);
-            for (Dialect.Query query : List.of(dialect.renew(grants), dialect.ended(grants))) {
+            for (Query query : List.of(dialect.renew(grants), dialect.ended(grants))) {
                 assertThat(rows(c, query.sql(), query.parameters().toArray())).isLessThan(400);
             }
         }

@@ -81,20 +81,20 @@ final class MariaDbStore extends ServerStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        ServerDialect.Source source = source(callTimeout, wrapping);
+        ConnectionSource source = source(callTimeout, wrapping);
         return server.isMySql() ? new MySqlDialect(source, null, TABLE) : new MariaDbDialect(source, null, TABLE);
     }
 
     @Override
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
-        ServerDialect.Source source = source(context.callTimeout(), wrapping);
+        ConnectionSource source = source(context.callTimeout(), wrapping);
         AdvisoryDialect dialect =
                 server.isMySql() ? new MySqlAdvisory(source, TABLE) : new MariaDbAdvisory(source, TABLE);
         return opened(AdvisoryBackend.open(dialect, context, sessions));
     }
 
     /** Connections of our own, wrapped. */
-    ServerDialect.Source source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
+    ConnectionSource source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         MariaDbUrl url = new MariaDbUrl(uri(), callTimeout, strategy.equals("advisory"));
         return source(url.store(), url::connect, wrapping);
     }

@@ -49,7 +49,7 @@ class PostgresAdvisoryStatementsTest {
         PostgresUrl url = new PostgresUrl(store.uri(role), CALL_TIMEOUT);
         client = store.opened(AdvisoryBackend.open(
                 new PostgresAdvisory(
-                        new ServerDialect.Source() {
+                        new ConnectionSource() {
                             @Override
                             public String store() {
                                 return url.store();

@@ -97,7 +97,7 @@ final class PostgresStore extends ServerStore {
     }
 
     /** Connections of our own, wrapped. */
-    ServerDialect.Source source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
+    ConnectionSource source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         PostgresUrl url = new PostgresUrl(uri(), callTimeout);
         return source(url.store(), url::connect, wrapping);
     }

@@ -143,8 +143,8 @@ abstract class TestStore implements AutoCloseable {
     }
 
     /** Returns a source of wrapped connections that the backend owns. */
-    static ServerDialect.Source source(String store, Connect connect, UnaryOperator<Connection> wrapping) {
-        return new ServerDialect.Source() {
+    static ConnectionSource source(String store, Connect connect, UnaryOperator<Connection> wrapping) {
+        return new ConnectionSource() {
             @Override
             public String store() {
                 return store;

@@ -115,7 +115,7 @@ abstract class TransactionDatabase implements AutoCloseable {
     }
 
     void makeFence() throws SQLException {
-        execute(Dialect.ddl(ddl(), "mortise_fence"));
+        execute(Ddl.createTable(ddl(), "mortise_fence"));
     }
 
     @Override
@@ -183,7 +183,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         MariaDb(MariaDbServer server) throws SQLException {
             this.server = server;
             server.sql("CREATE DATABASE " + name);
-            execute(Dialect.ddl(ddl(), "mortise_transaction_lock"), "CREATE TABLE nobodys (n INT)");
+            execute(Ddl.createTable(ddl(), "mortise_transaction_lock"), "CREATE TABLE nobodys (n INT)");
         }
 
         @Override
@@ -250,7 +250,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         H2() throws SQLException {
             execute(
                     "SET QUERY_STATISTICS TRUE",
-                    Dialect.ddl("h2.sql", "mortise_transaction_lock"),
+                    Ddl.createTable("h2.sql", "mortise_transaction_lock"),
                     "CREATE TABLE nobodys (n INT)");
         }
 

@@ -110,7 +110,7 @@ class TransactionLockServersTest {
     void mariaDb() throws Exception {
         try (MariaDbServer server = new MariaDbServer("--innodb-rollback-on-timeout=1")) {
             server.sql(
-                    Dialect.ddl("mariadb.sql", "mortise_transaction_lock"),
+                    Ddl.createTable("mariadb.sql", "mortise_transaction_lock"),
                     "CREATE TABLE counter (n INT)",
                     "CREATE USER least@'%' IDENTIFIED BY 'least'",
                     "GRANT SELECT, INSERT, UPDATE ON test.mortise_transaction_lock TO least@'%'",
