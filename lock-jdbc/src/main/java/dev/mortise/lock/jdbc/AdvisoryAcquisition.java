@@ -143,14 +143,18 @@ final class AdvisoryAcquisition {
             } catch (SQLException e) {
                 sessions.discard(session);
                 sessions.requireOpen(tried);
-                if (dialect.isBroken(e)) {
+                if (dialect.errors().isBroken(e)) {
                     sessions.distrustIdle();
                 }
-                boolean inTime = end.left() > Math.min(dialect.leastNanos(), sessions.callNanos() / 2) + nap;
-                if (!dialect.isBusy(e) || !inTime) {
+                boolean inTime = end.left() > Math.min(dialect.errors().leastNanos(), sessions.callNanos() / 2) + nap;
+                if (!dialect.errors().isBusy(e) || !inTime) {
                     // The earlier error explains more than the final connection timeout.
                     SQLException why = busy != null && session == null && !inTime ? busy : e;
-                    throw Failures.of(dialect, tried, why, session != null && dialect.mayHaveTakenEffect(e));
+                    throw Failures.of(
+                            dialect,
+                            tried,
+                            why,
+                            session != null && dialect.errors().mayHaveTakenEffect(e));
                 }
                 busy = e;
             } catch (RuntimeException | InterruptedException e) {

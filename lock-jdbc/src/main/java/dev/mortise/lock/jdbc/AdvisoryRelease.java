@@ -121,7 +121,7 @@ final class AdvisoryRelease {
         } catch (SQLException e) {
             sessions.discard(session);
             failure = e;
-            effect = dialect.mayHaveTakenEffect(e);
+            effect = dialect.errors().mayHaveTakenEffect(e);
         } finally {
             state.uses(null);
             claims.leave(claim, state);

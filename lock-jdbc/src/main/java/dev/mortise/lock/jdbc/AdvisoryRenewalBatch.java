@@ -179,7 +179,7 @@ final class AdvisoryRenewalBatch {
             } catch (SQLException e) {
                 last = e;
                 // A lock timeout leaves the session and its key intact.
-                if (!own || !dialect.isBusy(e) || dialect.isBroken(e)) {
+                if (!own || !dialect.errors().isBusy(e) || dialect.errors().isBroken(e)) {
                     state.setSession(null);
                     sessions.discard(session);
                 }
@@ -191,7 +191,7 @@ final class AdvisoryRenewalBatch {
             }
             end.pauseUninterruptibly(nap);
             nap = Math.min(2 * nap, AdvisorySessions.LONGEST_NAP);
-        } while (end.left() > Math.min(dialect.leastNanos(), sessions.callNanos() / 2));
+        } while (end.left() > Math.min(dialect.errors().leastNanos(), sessions.callNanos() / 2));
         if (last != null) {
             throw Failures.of(dialect, tried, last, true);
         }

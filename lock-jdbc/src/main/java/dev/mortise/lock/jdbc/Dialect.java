@@ -25,6 +25,8 @@ interface Dialect {
     /** Constant from the first {@link #open} on. */
     Guarantees guarantees();
 
+    SqlErrors errors();
+
     /** How many sessions may be open at once. */
     int sessions();
 
@@ -44,37 +46,11 @@ interface Dialect {
      */
     Session open(boolean again, long nanos) throws SQLException;
 
-    /** Whether the database was busy with somebody else: nothing was done, and the same may succeed a little later. */
-    boolean isBusy(SQLException e);
-
-    /** Whether the session that failed so is of no use any more, and others of the same age perhaps neither. */
-    boolean isBroken(SQLException e);
-
-    /** Whether the server has become read-only, as a former primary does, or cannot reach its standby. */
-    default boolean isInFailover(SQLException e) {
-        return false;
-    }
-
-    /**
-     * How much time must be left for another try. With less, a statement that waits for somebody else's lock could be given
-     * up here before the database gives it up, and then nobody knows what came of it.
-     */
-    long leastNanos();
-
     /**
      * Whether acquire, release, adopt and clamp take one parameter more, as the last:
      * how long they may wait for somebody else's lock, in milliseconds as text.
      */
     boolean limitsWaits();
-
-    /** Whether a write that failed so may have been done all the same. */
-    boolean mayHaveTakenEffect(SQLException e);
-
-    /** What came of it, in words for people. */
-    String what(SQLException e);
-
-    /** What to do about it. */
-    String advice(SQLException e);
 
     /** Their texts, each complete in itself. Constant from the first {@link #open} on. */
     Statements statements();

@@ -7,19 +7,20 @@ import java.sql.SQLRecoverableException;
 import java.sql.SQLTransientException;
 import java.util.NoSuchElementException;
 
-/** Turns a driver's errors into exceptions for callers. The error-code tables are in each {@link Dialect}. */
+/** Turns a driver's errors into exceptions for callers. The error-code tables are in each {@link SqlErrors}. */
 final class Failures {
     private Failures() {}
 
     /** A failed statement or connection attempt. */
     static LockStoreException of(Dialect dialect, String tried, SQLException error, boolean effect) {
-        StoreFailure failure = isTransient(dialect, error)
-                ? StoreFailure.unavailable(dialect.what(error), dialect.advice(error), effect, error)
-                : new StoreFailure(dialect.what(error), dialect.advice(error), effect, error);
+        SqlErrors errors = dialect.errors();
+        StoreFailure failure = isTransient(errors, error)
+                ? StoreFailure.unavailable(errors.what(error), errors.advice(error), effect, error)
+                : new StoreFailure(errors.what(error), errors.advice(error), effect, error);
         return failure.toException(dialect.store(), tried);
     }
 
-    private static boolean isTransient(Dialect dialect, SQLException error) {
+    private static boolean isTransient(SqlErrors errors, SQLException error) {
         if (error instanceof Refusal refusal) {
             return refusal.isTemporary();
         }
@@ -28,9 +29,9 @@ final class Failures {
                 && (error instanceof SQLTransientException || error.getCause() instanceof NoSuchElementException);
         return poolTimeout
                 || error instanceof SQLRecoverableException
-                || dialect.isBusy(error)
-                || dialect.isBroken(error)
-                || dialect.isInFailover(error);
+                || errors.isBusy(error)
+                || errors.isBroken(error)
+                || errors.isInFailover(error);
     }
 
     /** A timeout inside the client, such as a wait for a free connection. */

@@ -13,7 +13,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
@@ -106,6 +105,11 @@ final class H2Dialect extends ServerDialect {
     @Override
     public Guarantees guarantees() {
         return GUARANTEES;
+    }
+
+    @Override
+    public SqlErrors errors() {
+        return new H2Errors(table);
     }
 
     // ---- Connections ---------------------------------------------------------------------------------------------
@@ -210,7 +214,7 @@ final class H2Dialect extends ServerDialect {
         try (Statement statement = connection.createStatement()) {
             statement.execute(lockTable.ddl(DDL, table));
         } catch (SQLException e) {
-            throw e.getErrorCode() == NO_RIGHT
+            throw e.getErrorCode() == H2Errors.NO_RIGHT
                     ? new Refusal(
                             "the table " + table + " does not exist, and this user may not create it",
                             "run the statement CREATE TABLE … mortise_lock from the bundled h2.sql there"
@@ -277,7 +281,7 @@ final class H2Dialect extends ServerDialect {
         private boolean closed;
 
         H2Session(Connection connection) {
-            super(connection, H2Dialect.this);
+            super(connection, source, errors());
         }
 
         @Override
@@ -377,100 +381,9 @@ final class H2Dialect extends ServerDialect {
         }
     }
 
-    // ---- Errors --------------------------------------------------------------------------------------------------
-
-    private static final int NO_RIGHT = 90096;
-
-    private static final int EXCLUSIVE_MODE = 90135;
-
-    private static final int GENERAL_ERROR = 50000;
-
-    /** A row with this key is there already. */
-    static final int DUPLICATE = 23505;
-
-    private static String state(SQLException e) {
-        return Objects.requireNonNullElse(e.getSQLState(), "");
-    }
-
-    @Override
-    public boolean isBusy(SQLException e) {
-        return switch (e.getErrorCode()) {
-            // Rolled back: lock timeout, deadlock, changed by another, made by another at the same time, cancelled.
-            case 50200, 40001, 90131, DUPLICATE, 57014 -> true;
-            default -> false;
-        };
-    }
-
-    @Override
-    public boolean isBroken(SQLException e) {
-        return switch (e.getErrorCode()) {
-            // Connection broken, closed; database closed, closing; its file cannot be read or written.
-            case 90067, 90007, 90098, 90121, 90028, 90031 -> true;
-            // A statement that races with a shutdown also fails with these.
-            case EXCLUSIVE_MODE, GENERAL_ERROR -> true;
-            default -> state(e).startsWith("08");
-        };
-    }
-
-    @Override
-    public long leastNanos() {
-        return TimeUnit.MILLISECONDS.toNanos(300);
-    }
-
     @Override
     public boolean limitsWaits() {
         return false;
-    }
-
-    @Override
-    public boolean mayHaveTakenEffect(SQLException e) {
-        if (e instanceof Refusal || isBusy(e)) {
-            return false;
-        }
-        String state = state(e);
-        return switch (state.length() < 2 ? "" : state.substring(0, 2)) {
-            // Said by the database of a statement that it then rolled back.
-            case "21", "22", "23", "28", "42" -> false;
-            default -> !Set.of(NO_RIGHT, 90020, 90097).contains(e.getErrorCode());
-        };
-    }
-
-    @Override
-    public String what(SQLException e) {
-        return switch (e.getErrorCode()) {
-            case 50200, DUPLICATE -> "another transaction kept the row locked for too long";
-            case 40001, 90131 -> "repeated conflicts with other transactions";
-            // It adds the statement.
-            default ->
-                String.valueOf(e.getMessage())
-                        .replaceFirst("(?s); SQL statement:.*", "")
-                        .replaceAll("\\s+", " ");
-        };
-    }
-
-    @Override
-    public String advice(SQLException e) {
-        if (e instanceof Refusal refusal) {
-            return refusal.advice();
-        }
-        return switch (e.getErrorCode()) {
-            case 50200, 40001, 90131, DUPLICATE ->
-                "look in INFORMATION_SCHEMA.SESSIONS for the transaction that keeps rows of " + table + " locked";
-            case 90020 -> "several processes share a database through an H2 server: jdbc:h2:tcp://host/database";
-            case 90146, 90149 -> "create that database, or use another";
-            case NO_RIGHT -> "GRANT SELECT, INSERT, UPDATE ON " + table + " to the user";
-            case 90079 -> "create that schema, or use another";
-            case 42122, 21002, 22018 ->
-                "the table " + table + " is not in format " + FORMAT
-                        + ", which this client requires: use the same version of Mortise in all clients, or"
-                        + " use another schema";
-            case 90097 -> "use a writable database";
-            case EXCLUSIVE_MODE -> "wait for the database to restart, or end exclusive mode with SET EXCLUSIVE 0";
-            default ->
-                isBroken(e)
-                        ? "check that the database exists, and that its server runs and responds at this address"
-                        : "see the database's error message";
-        };
     }
 
     // ---- Statements ----------------------------------------------------------------------------------------------

@@ -126,7 +126,7 @@ public final class JdbcFence {
         try {
             return raise(transaction, FenceStatements.SQLITE_RAISE, name, token);
         } catch (SQLException e) {
-            if (!SqliteDialect.isMissingTable(e)) {
+            if (!SqliteErrors.isMissingTable(e)) {
                 throw e;
             }
             // Not before the check: CREATE TABLE IF NOT EXISTS reads, and after a read SQLite may refuse the write.
@@ -142,7 +142,7 @@ public final class JdbcFence {
         try {
             return raise(transaction, FenceStatements.H2_RAISE, name, token);
         } catch (SQLException e) {
-            if (e.getErrorCode() != H2Dialect.DUPLICATE) {
+            if (e.getErrorCode() != H2Errors.DUPLICATE) {
                 throw e;
             }
             return raise(transaction, FenceStatements.H2_RAISE, name, token);

@@ -270,7 +270,7 @@ public final class JdbcTransactionLock {
             statement.executeQuery().close();
             return true;
         } catch (SQLException e) {
-            if (PostgresDialect.state(e).equals("55P03")) {
+            if (SqlErrors.state(e).equals("55P03")) {
                 return false;
             }
             // The transaction is left as the server left it, which takes nothing but a rollback now.
@@ -336,7 +336,7 @@ public final class JdbcTransactionLock {
                 }
             } catch (SQLException e) {
                 if (!H2_BUSY.contains(e.getErrorCode())) {
-                    throw explained(e, PostgresDialect.state(e).startsWith("42S0"), "h2.sql");
+                    throw explained(e, SqlErrors.state(e).startsWith("42S0"), "h2.sql");
                 }
             }
             if (left(end) <= 0) {

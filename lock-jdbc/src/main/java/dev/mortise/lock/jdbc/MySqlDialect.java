@@ -10,7 +10,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -21,7 +20,6 @@ class MySqlDialect extends MariaDbDialect {
 
     private static final int DUPLICATE_KEY = 1062;
     private static final int TRANSACTION_IN_PROGRESS = 1568;
-    private static final int IDLE_DISCONNECT = 4031;
 
     /** The session variables that our statements depend on. Lock waits are in whole seconds, and at least one. */
     private static final Map<String, String> SETTINGS = new TreeMap<>(Map.of(
@@ -73,6 +71,11 @@ class MySqlDialect extends MariaDbDialect {
     @Override
     final String ddl() {
         return MYSQL_DDL;
+    }
+
+    @Override
+    public final SqlErrors errors() {
+        return new MySqlErrors(tableInMessages(), MYSQL_DDL);
     }
 
     @Override
@@ -154,17 +157,6 @@ class MySqlDialect extends MariaDbDialect {
             super.borrow();
             change("SET " + SAVE + ", " + APPLY, "SET " + RESTORE);
         }
-    }
-
-    @Override
-    public final boolean isBroken(SQLException e) {
-        return super.isBroken(e) || e.getErrorCode() == IDLE_DISCONNECT;
-    }
-
-    /** A wait for a row takes a second. */
-    @Override
-    public final long leastNanos() {
-        return TimeUnit.MILLISECONDS.toNanos(1200);
     }
 
     final MySqlSql sql() {

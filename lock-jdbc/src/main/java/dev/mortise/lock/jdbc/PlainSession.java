@@ -12,7 +12,8 @@ abstract class PlainSession implements Session {
     private static final int RESTORE_MILLIS = 1000;
 
     final Connection connection;
-    private final ServerDialect dialect;
+    private final ConnectionSource source;
+    private final SqlErrors errors;
     private final boolean own;
     private boolean begins;
     private boolean readOnly;
@@ -24,10 +25,11 @@ abstract class PlainSession implements Session {
     private int limitMillis;
     private volatile boolean tainted;
 
-    PlainSession(Connection connection, ServerDialect dialect) {
+    PlainSession(Connection connection, ConnectionSource source, SqlErrors errors) {
         this.connection = connection;
-        this.dialect = dialect;
-        own = dialect.source.own();
+        this.source = source;
+        this.errors = errors;
+        own = source.own();
     }
 
     /**
@@ -83,10 +85,10 @@ abstract class PlainSession implements Session {
         try {
             return request.send();
         } catch (SQLException e) {
-            if (dialect.isBroken(e)) {
+            if (errors.isBroken(e)) {
                 taint();
                 abandoned();
-            } else if (!own && dialect.isInFailover(e) && dialect.source.isExclusive(connection)) {
+            } else if (!own && errors.isInFailover(e) && source.isExclusive(connection)) {
                 // A pool replaces it with a connection to the new primary.
                 taint();
             }

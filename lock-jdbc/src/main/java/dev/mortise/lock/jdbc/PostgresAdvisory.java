@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.SqlErrors.state;
 import static dev.mortise.lock.jdbc.StoredLayout.ADVISORY;
 
 import dev.mortise.lock.internal.Deadline;

@@ -45,10 +45,10 @@ final class PostgresSession extends PlainSession {
 
     private long cancelAfter = Long.MAX_VALUE;
 
-    PostgresSession(Connection connection, ServerDialect dialect, boolean isolate) {
-        super(connection, dialect);
+    PostgresSession(Connection connection, ConnectionSource source, SqlErrors errors, boolean isolate) {
+        super(connection, source, errors);
         this.isolate = isolate;
-        source = dialect.source;
+        this.source = source;
         executor = Drivers.call(connection, "org.postgresql.core.BaseConnection", "getQueryExecutor");
     }
 
@@ -109,7 +109,7 @@ final class PostgresSession extends PlainSession {
             // Changes nothing, and fails inside of a transaction.
             connection.setReadOnly(connection.isReadOnly());
         } catch (SQLException e) {
-            if (!PostgresDialect.state(e).equals("25001")) {
+            if (!SqlErrors.state(e).equals("25001")) {
                 throw e;
             }
             if (connection.getAutoCommit() || !source.isExclusive(connection) || hasWritten()) {

@@ -100,7 +100,7 @@ final class PostgresUrl implements ConnectionSource {
 
     private static SQLException failed(SQLException e) {
         // The server names the user, the driver's own words may as well: neither they nor the cause are passed on.
-        return switch (PostgresDialect.state(e)) {
+        return switch (SqlErrors.state(e)) {
             case "28P01" ->
                 new Refusal(
                         "the server does not accept this user with this password",
@@ -138,7 +138,7 @@ final class PostgresUrl implements ConnectionSource {
                         null);
             }
         }
-        String state = PostgresDialect.state(e);
+        String state = SqlErrors.state(e);
         if (String.valueOf(e.getMessage()).contains("startup parameter")) {
             return new Refusal(
                     "a proxy refuses a start-up parameter (" + e.getMessage() + ")",

@@ -144,7 +144,8 @@ final class TableConnections {
             }
             long nap = busy.opening ? openingSleep : sleep;
             // Between a half and one and a half, so that clients do not march in step.
-            long least = Math.min(dialect.leastNanos(), context.callTimeout().toNanos() / 2);
+            long least = Math.min(
+                    dialect.errors().leastNanos(), context.callTimeout().toNanos() / 2);
             if (limit(call) <= least || call.deadline.isOver()) {
                 throw Failures.of(dialect, tried, busy.cause, false);
             }
@@ -176,7 +177,7 @@ final class TableConnections {
                 Connected using = db;
                 answer = using.session.run(() -> work.on(using, context.nanoTime()));
             } catch (SQLException e) {
-                if (dialect.isBusy(e)) {
+                if (dialect.errors().isBusy(e)) {
                     // A store that has been moved away can be busy for ever.
                     db.session.requireSameStore();
                 }
@@ -189,18 +190,22 @@ final class TableConnections {
             if (closed && !sent) {
                 throw Failures.closed(dialect, tried);
             }
-            if (dialect.isBroken(e) && db != null) {
+            if (dialect.errors().isBroken(e) && db != null) {
                 source.distrustIdle();
             }
-            if (dialect.isBusy(e)) {
-                keep = !dialect.isBroken(e);
+            if (dialect.errors().isBusy(e)) {
+                keep = !dialect.errors().isBroken(e);
                 throw new Busy(e, !sent);
             }
-            if (dialect.isBroken(e) && call.lane == renewals && db != null && first) {
+            if (dialect.errors().isBroken(e) && call.lane == renewals && db != null && first) {
                 // A renewal can be resent, over a new session and within the same limit.
                 throw new Busy(e, false);
             }
-            throw Failures.of(dialect, tried, e, sent && effect == Effect.WRITE && dialect.mayHaveTakenEffect(e));
+            throw Failures.of(
+                    dialect,
+                    tried,
+                    e,
+                    sent && effect == Effect.WRITE && dialect.errors().mayHaveTakenEffect(e));
         } finally {
             if (db != null) {
                 source.giveBack(db, keep);
