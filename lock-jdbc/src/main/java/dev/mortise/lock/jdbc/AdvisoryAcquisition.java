@@ -206,7 +206,7 @@ final class AdvisoryAcquisition {
                 // Either a dead session still has the key of a free row, or our own grant's response was lost with its
                 // session.
                 since = context.nanoTime();
-                Long token = takeRow(dialect.statements().acquire(), session);
+                Long token = takeRow(dialect.statements().texts().acquire(), session);
                 if (token != null) {
                     sessions.giveBack(state, session);
                     return granted(state, null, token, since);
@@ -308,14 +308,14 @@ final class AdvisoryAcquisition {
     }
 
     private @Nullable Long takeRow(String sql, AdvisorySession session) throws SQLException {
-        return dialect.acquire(session.db(), sql, name, claim.owner(), lease);
+        return dialect.statements().acquire(session.db(), sql, name, claim.owner(), lease);
     }
 
     private @Nullable Row look(AdvisorySession session) throws SQLException {
         Row row = sessions.look(session, tried, name);
         if (row != null && row.live() && row.rest > row.lease + 1) {
             // More than a lease remains, so the clock was set back. Cut it to one lease.
-            dialect.clamp(session.db(), name, String.valueOf(row.owner));
+            dialect.statements().clamp(session.db(), name, String.valueOf(row.owner));
             return sessions.look(session, tried, name);
         }
         return row;

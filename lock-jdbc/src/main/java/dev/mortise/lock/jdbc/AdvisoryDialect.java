@@ -40,7 +40,7 @@ interface AdvisoryDialect extends Dialect {
     record Taken(boolean had, @Nullable Long token) {}
 
     /**
-     * {@link Dialect.Statements#acquire} for a session that has the key. It waits for the row if somebody is about to change it, as who gave
+     * {@link StatementTexts#acquire} for a session that has the key. It waits for the row if somebody is about to change it, as who gave
      * the key up a moment before the commit of his release.
      */
     String acquireWithKey(Connected db);
@@ -59,14 +59,14 @@ interface AdvisoryDialect extends Dialect {
     /** Gives the key up. False if the session did not have it. */
     boolean unlock(Connected db, Object key) throws SQLException;
 
-    /** {@link Dialect.Statements#release}, and then {@link #unlock}. */
+    /** {@link StatementTexts#release}, and then {@link #unlock}. */
     Released release(Connected db, Object key, String name, String owner) throws SQLException;
 
     /** Whether the claim was live, and whether the session had the key, and has nothing now. */
     record Released(boolean live, boolean unlocked) {}
 
     /**
-     * {@link #renew} for one grant over the session that took the key, and whether it has it still.
+     * {@link LockStatements#renew} for one grant over the session that took the key, and whether it has it still.
      *
      * @return the lease in milliseconds: empty if nothing is known of the claim, 0 if it has ended
      */
@@ -74,11 +74,11 @@ interface AdvisoryDialect extends Dialect {
 
     /** Renews one row without regard to the key. Returns what {@link Kept#lease} would. */
     default long renewRow(Connected db, Grant grant) throws SQLException {
-        List<Long> leases = renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
+        List<Long> leases = statements().renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
         if (!leases.isEmpty()) {
             return leases.get(0);
         }
-        Query whether = ended(List.of(grant));
+        Query whether = statements().ended(List.of(grant));
         return whether != null && !db.query(whether, row -> true).isEmpty() ? 0 : Kept.UNKNOWN;
     }
 

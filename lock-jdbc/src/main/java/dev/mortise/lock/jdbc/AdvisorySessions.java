@@ -75,7 +75,8 @@ final class AdvisorySessions implements SessionSource {
 
     @Nullable
     Row look(AdvisorySession session, String tried, String name) throws SQLException {
-        return StoredLayout.ownRow(session.db().query(dialect.statements().look(), Row::new, name), dialect, tried);
+        return StoredLayout.ownRow(
+                session.db().query(dialect.statements().texts().look(), Row::new, name), dialect, tried);
     }
 
     /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */

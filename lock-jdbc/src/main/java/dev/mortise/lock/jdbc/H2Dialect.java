@@ -1,10 +1,8 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
 import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
 
 import dev.mortise.lock.internal.Threads;
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import java.sql.Connection;
@@ -12,7 +10,6 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
-import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
@@ -35,13 +32,6 @@ final class H2Dialect extends ServerDialect {
     static final Guarantees GUARANTEES =
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    private static final String OURS = StoredLayout.isLockRow("l.");
-
-    /** Rounded down. */
-    private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
-
-    private static final String MICROS = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000) AS BIGINT)";
-
     /**
      * H2 runs in the calling thread; and where the database is a file of this process, an interrupt of a thread that reads
      * or writes would close it for all. These are never interrupted. They end a second after their last use.
@@ -49,13 +39,8 @@ final class H2Dialect extends ServerDialect {
     private static final ExecutorService THREADS = new ThreadPoolExecutor(
             0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), Threads.factory("mortise-jdbc-h2"));
 
-    private static String until(String lease) {
-        return NOW + " + " + lease + " + 1";
-    }
-
     private final String table;
-    private final Statements statements;
-    private final String renew;
+    private final LockStatements statements;
 
     /** In this schema; null for the default one, by whatever name. */
     H2Dialect(ConnectionSource source, @Nullable String schema, LockTable lockTable) {
@@ -67,39 +52,7 @@ final class H2Dialect extends ServerDialect {
         String name = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
         // Names without quotes, in upper or lower case as the database has it.
         table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + "." + name;
-        String acquire = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
-                + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
-                + " CAST(? AS VARCHAR(128)) AS o, CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
-                + " WHEN MATCHED AND " + OURS + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = q.o)"
-                + " THEN UPDATE SET token = CASE WHEN l.owner = q.o AND l.until_ms > " + NOW + " THEN l.token"
-                + " ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
-                + " strategy = '" + TABLE + "', owner = q.o, lease_ms = q.ms, until_ms = " + until("q.ms")
-                + " WHEN NOT MATCHED THEN INSERT (name, format, strategy, token, owner, lease_ms, until_ms)"
-                + " VALUES (q.n, " + FORMAT + ", '" + TABLE + "', " + MICROS + ", q.o, q.ms, " + until("q.ms") + "))";
-        String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
-                + " WHERE name = ?";
-        // The grants in the outer loop, and their rows by key.
-        renew = "SELECT name, owner, token, lease_ms FROM FINAL TABLE (MERGE INTO " + table + " l USING (SELECT * FROM"
-                + " UNNEST(CAST(? AS VARCHAR(1536) ARRAY), CAST(? AS VARCHAR(128) ARRAY), CAST(? AS BIGINT ARRAY))"
-                + " AS a(n, o, t)) q ON l.name = q.n AND l.owner = q.o AND l.token = q.t"
-                + " WHEN MATCHED AND " + OURS + " AND l.until_ms > " + NOW + " THEN UPDATE SET until_ms = "
-                + until("l.lease_ms") + ")";
-        String release = "SELECT CASE WHEN until_ms > " + NOW + " THEN 1 ELSE 0 END FROM FINAL TABLE (UPDATE " + table
-                + " l SET owner = NULL WHERE l.name = ? AND l.owner = ? AND " + OURS + ")";
-        String adopt = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
-                + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
-                + " CAST(? AS VARCHAR(128)) AS held, CAST(? AS BIGINT) AS t, CAST(? AS VARCHAR(128)) AS heir,"
-                + " CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
-                + " WHEN MATCHED AND " + OURS + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir)"
-                + " AND l.until_ms > " + NOW + " THEN UPDATE SET"
-                + " token = CASE WHEN l.owner = q.heir THEN l.token ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
-                + " owner = q.heir, lease_ms = q.ms, until_ms = " + until("q.ms") + ")";
-        String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
-                + " WHERE l.name = ? AND l.owner = ? AND " + OURS + " AND l.until_ms > " + until("l.lease_ms") + ")";
-        // As bytes, because the database may have a collation. Some compatibility modes have no LIMIT.
-        Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
-        statements = new Statements(
-                acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
+        statements = new H2Statements(table);
     }
 
     @Override
@@ -112,7 +65,10 @@ final class H2Dialect extends ServerDialect {
         return new H2Errors(table);
     }
 
-    // ---- Connections ---------------------------------------------------------------------------------------------
+    @Override
+    public LockStatements statements() {
+        return statements;
+    }
 
     @Override
     H2Session session(Connection connection) {
@@ -195,8 +151,8 @@ final class H2Dialect extends ServerDialect {
 
     /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
     private boolean usable(Connection connection) throws SQLException {
-        try (var statement = connection.prepareStatement(statements.release());
-                var claim = connection.prepareStatement(statements.acquire())) {
+        try (var statement = connection.prepareStatement(statements.texts().release());
+                var claim = connection.prepareStatement(statements.texts().acquire())) {
             // No lock has this name: nothing is changed. The other one needs the rights to be compiled.
             statement.setString(1, "");
             statement.setString(2, "");
@@ -379,42 +335,5 @@ final class H2Dialect extends ServerDialect {
                 System.getLogger(H2Dialect.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
             }
         }
-    }
-
-    @Override
-    public boolean limitsWaits() {
-        return false;
-    }
-
-    // ---- Statements ----------------------------------------------------------------------------------------------
-
-    @Override
-    public Statements statements() {
-        return statements;
-    }
-
-    @Override
-    public Query renew(List<Grant> grants) {
-        Object[] names = new Object[grants.size()];
-        Object[] owners = new Object[grants.size()];
-        Object[] tokens = new Object[grants.size()];
-        for (int i = 0; i < names.length; i++) {
-            Grant grant = grants.get(i);
-            names[i] = StoredLayout.encode(grant.name());
-            owners[i] = grant.owner();
-            tokens[i] = grant.token();
-        }
-        return new Query(renew, List.of(names, owners, tokens));
-    }
-
-    /** A row that somebody keeps locked makes the whole statement fail. */
-    @Override
-    public boolean silenceMeansEnded() {
-        return true;
-    }
-
-    @Override
-    public int largestBatch() {
-        return 1024;
     }
 }

@@ -136,12 +136,12 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
         boolean unlocked = NamedLocks.unlocked(db, answers.get(1));
         boolean live = ((Number) answers.get(0).get(0)[0]).longValue() == 1;
         // One that has ended is cleared, too.
-        return new Released(live || super.release(db, name, owner), unlocked);
+        return new Released(live || statements().release(db, name, owner), unlocked);
     }
 
     @Override
     public Kept renew(Connected db, Object key, Grant grant) throws SQLException {
-        Query query = renew(List.of(grant));
+        Query query = statements().renew(List.of(grant));
         List<List<Object[]>> answers =
                 db.queries(query.sql() + NEXT + HAS, query.parameters().get(0), key);
         boolean had = ((Number) answers.get(1).get(0)[0]).longValue() == 1;
@@ -149,7 +149,7 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
         if (!rows.isEmpty()) {
             return new Kept(((Number) rows.get(0)[3]).longValue(), had);
         }
-        Query whether = ended(List.of(grant));
+        Query whether = statements().ended(List.of(grant));
         boolean over = !db.query(
                         whether.sql(), row -> true, whether.parameters().toArray())
                 .isEmpty();

@@ -2,7 +2,6 @@ package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
 
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import java.sql.Connection;
@@ -10,7 +9,6 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
@@ -109,13 +107,16 @@ class MariaDbDialect extends ServerDialect {
         return new MariaDbErrors(tableInMessages(), DDL);
     }
 
+    @Override
+    public LockStatements statements() {
+        return texts();
+    }
+
     /** The table's name, which includes its database once that is known. */
     final String tableInMessages() {
         MariaDbSql sql = texts;
         return sql == null ? lockTable.name() : sql.table;
     }
-
-    // ---- Connections ---------------------------------------------------------------------------------------------
 
     @Override
     PlainSession session(Connection connection) {
@@ -305,7 +306,7 @@ class MariaDbDialect extends ServerDialect {
     private boolean usable(Connection connection, long end) throws SQLException {
         // No lock has this name: nothing is changed.
         try (PreparedStatement statement =
-                connection.prepareStatement(limited(statements().release(), millis(end)))) {
+                connection.prepareStatement(limited(statements().texts().release(), millis(end)))) {
             statement.setString(1, "");
             statement.setString(2, "");
             statement.execute();
@@ -424,78 +425,5 @@ class MariaDbDialect extends ServerDialect {
                 change(ISOLATE + "READ COMMITTED", ISOLATE + level);
             }
         }
-    }
-
-    @Override
-    public boolean limitsWaits() {
-        return false;
-    }
-
-    // ---- Statements ----------------------------------------------------------------------------------------------
-
-    @Override
-    public Statements statements() {
-        return texts().statements;
-    }
-
-    @Override
-    public Object[] acquireParameters(String name, String owner, long lease) {
-        return new Object[] {name, owner, lease, lease, owner};
-    }
-
-    @Override
-    public String acquireAtOnce() {
-        return texts().acquireAtOnce;
-    }
-
-    /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
-    @Override
-    public boolean release(Connected db, String name, String owner) throws SQLException {
-        return db.update(texts().releaseLive, name, owner) == 1 || clearEnded(db, name, owner);
-    }
-
-    /** Clears the row of a claim that was not found live. Returns whether it was live after all. */
-    boolean clearEnded(Connected db, String name, String owner) throws SQLException {
-        return super.release(db, name, owner);
-    }
-
-    @Override
-    public Query renew(List<Grant> grants) {
-        return new Query(texts().renew, List.of(json(grants)));
-    }
-
-    @Override
-    public Query ended(List<Grant> grants) {
-        String asked = json(grants);
-        return new Query(texts().ended, List.of(asked, asked));
-    }
-
-    /** Arrays of name, owner and token. All are printable ASCII. */
-    static String json(List<Grant> grants) {
-        StringBuilder json = new StringBuilder("[");
-        for (Grant grant : grants) {
-            json.append(json.length() > 1 ? ",[" : "[");
-            quote(json, StoredLayout.encode(grant.name()));
-            quote(json.append(','), grant.owner());
-            json.append(',').append(grant.token()).append(']');
-        }
-        return json.append(']').toString();
-    }
-
-    private static void quote(StringBuilder json, String value) {
-        json.append('"')
-                .append(value.replace("\\", "\\\\").replace("\"", "\\\""))
-                .append('"');
-    }
-
-    @Override
-    public boolean silenceMeansEnded() {
-        return false;
-    }
-
-    @Override
-    public int largestBatch() {
-        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
-        return 1024;
     }
 }

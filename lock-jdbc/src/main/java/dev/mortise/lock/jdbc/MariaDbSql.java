@@ -2,7 +2,9 @@ package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
 
-import dev.mortise.lock.jdbc.Dialect.Statements;
+import dev.mortise.lock.spi.Grant;
+import java.sql.SQLException;
+import java.util.List;
 
 /**
  * The statements of {@link MariaDbDialect} for one table. {@link MySqlSql} shares those without RETURNING.
@@ -10,7 +12,7 @@ import dev.mortise.lock.jdbc.Dialect.Statements;
  * <p>MariaDB has no UPDATE … RETURNING (before 13), but INSERT … RETURNING. So what changes a row is written as an insert of
  * that very row: its SELECT locks the row by its key and judges it, once, and the insert then meets it and updates it.
  */
-final class MariaDbSql {
+final class MariaDbSql implements LockStatements {
     /**
      * Zero, or an overflow error on a read-only server. The server itself lets users with administrative rights write, so
      * a demoted primary would go on granting locks.
@@ -68,7 +70,7 @@ final class MariaDbSql {
     /** Acquires if this session has the key. In: name, owner, lease, lease, key, owner. */
     final String take;
 
-    final Statements statements;
+    private final StatementTexts texts;
     final String renew;
     final String ended;
 
@@ -138,7 +140,7 @@ final class MariaDbSql {
         String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
                 + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
         Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
-        statements = new Statements(
+        texts = new StatementTexts(
                 acquire,
                 look,
                 release,
@@ -147,5 +149,71 @@ final class MariaDbSql {
                 Pruning.of(table, NOW, ascii("?")),
                 new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
                 new Listing(onPrimary(Listing.of(table, NOW, ascii("?")).query())));
+    }
+
+    @Override
+    public StatementTexts texts() {
+        return texts;
+    }
+
+    @Override
+    public boolean limitsWaits() {
+        return false;
+    }
+
+    @Override
+    public Object[] acquireParameters(String name, String owner, long lease) {
+        return new Object[] {name, owner, lease, lease, owner};
+    }
+
+    @Override
+    public String acquireAtOnce() {
+        return acquireAtOnce;
+    }
+
+    /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
+    @Override
+    public boolean release(Connected db, String name, String owner) throws SQLException {
+        return db.update(releaseLive, name, owner) == 1 || LockStatements.super.release(db, name, owner);
+    }
+
+    @Override
+    public Query renew(List<Grant> grants) {
+        return new Query(renew, List.of(json(grants)));
+    }
+
+    @Override
+    public Query ended(List<Grant> grants) {
+        String asked = json(grants);
+        return new Query(ended, List.of(asked, asked));
+    }
+
+    /** Arrays of name, owner and token. All are printable ASCII. */
+    static String json(List<Grant> grants) {
+        StringBuilder json = new StringBuilder("[");
+        for (Grant grant : grants) {
+            json.append(json.length() > 1 ? ",[" : "[");
+            quote(json, StoredLayout.encode(grant.name()));
+            quote(json.append(','), grant.owner());
+            json.append(',').append(grant.token()).append(']');
+        }
+        return json.append(']').toString();
+    }
+
+    private static void quote(StringBuilder json, String value) {
+        json.append('"')
+                .append(value.replace("\\", "\\\\").replace("\"", "\\\""))
+                .append('"');
+    }
+
+    @Override
+    public boolean silenceMeansEnded() {
+        return false;
+    }
+
+    @Override
+    public int largestBatch() {
+        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
+        return 1024;
     }
 }

@@ -34,23 +34,23 @@ final class MySqlAdvisory extends MySqlDialect implements NamedLocks {
 
     @Override
     public String acquireWithKey(Connected db) {
-        return statements().acquire();
+        return statements().texts().acquire();
     }
 
     @Override
     public Taken take(Connected db, Object key, String name, String owner, long leaseMillis) throws SQLException {
         List<Object> parameters = new ArrayList<>(List.of(key));
-        parameters.addAll(List.of(acquireParameters(name, owner, leaseMillis)));
+        parameters.addAll(List.of(statements().acquireParameters(name, owner, leaseMillis)));
         parameters.add(key);
         List<List<Object[]>> answers = db.queries(
-                TRY + NEXT + statements().acquire() + " AND IS_USED_LOCK(?) = CONNECTION_ID()" + NEXT
+                TRY + NEXT + statements().texts().acquire() + " AND IS_USED_LOCK(?) = CONNECTION_ID()" + NEXT
                         + "SELECT LAST_INSERT_ID()",
                 parameters.toArray());
         boolean had = NamedLocks.answer(db, answers.get(0));
         if (number(answers.get(1)) == 1) {
             return new Taken(had, number(answers.get(2)));
         }
-        return new Taken(had, had ? insert(db, name, owner, leaseMillis) : null);
+        return new Taken(had, had ? statements().insert(db, name, owner, leaseMillis) : null);
     }
 
     /** {@code GET_LOCK} takes whole seconds here. */
@@ -68,7 +68,7 @@ final class MySqlAdvisory extends MySqlDialect implements NamedLocks {
     public Released release(Connected db, Object key, String name, String owner) throws SQLException {
         List<List<Object[]>> answers = db.queries(texts().releaseLive + NEXT + UNLOCK, name, owner, key);
         boolean unlocked = NamedLocks.unlocked(db, answers.get(1));
-        return new Released(number(answers.get(0)) == 1 || clearEnded(db, name, owner), unlocked);
+        return new Released(number(answers.get(0)) == 1 || statements().clearEnded(db, name, owner), unlocked);
     }
 
     @Override

@@ -1,6 +1,5 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import java.sql.Connection;
 import java.sql.ResultSet;
@@ -18,7 +17,6 @@ import org.jspecify.annotations.Nullable;
 class MySqlDialect extends MariaDbDialect {
     static final String MYSQL_DDL = "mysql.sql";
 
-    private static final int DUPLICATE_KEY = 1062;
     private static final int TRANSACTION_IN_PROGRESS = 1568;
 
     /** The session variables that our statements depend on. Lock waits are in whole seconds, and at least one. */
@@ -159,77 +157,13 @@ class MySqlDialect extends MariaDbDialect {
         }
     }
 
-    final MySqlSql sql() {
+    @Override
+    public final MySqlSql statements() {
         MySqlSql known = sql;
         if (known == null) {
             known = new MySqlSql(texts(), strategy());
             sql = known;
         }
         return known;
-    }
-
-    @Override
-    public final Statements statements() {
-        return sql().statements;
-    }
-
-    @Override
-    public final String acquireAtOnce() {
-        return statements().acquire();
-    }
-
-    @Override
-    public final Object[] acquireParameters(String name, String owner, long lease) {
-        return new Object[] {owner, owner, lease, name, owner};
-    }
-
-    @Override
-    public final @Nullable Long acquire(Connected db, String update, String name, String owner, long lease)
-            throws SQLException {
-        Long token = db.updateWithId(update, acquireParameters(name, owner, lease));
-        return token != null ? token : insert(db, name, owner, lease);
-    }
-
-    /** Returns null if the row exists. */
-    final @Nullable Long insert(Connected db, String name, String owner, long lease) throws SQLException {
-        try {
-            return db.updateWithId(sql().insert, name, owner, lease, lease, name);
-        } catch (SQLException e) {
-            if (e.getErrorCode() != DUPLICATE_KEY) {
-                throw e;
-            }
-            return null;
-        }
-    }
-
-    @Override
-    public final @Nullable Long adopt(Connected db, String name, Grant held, String heir, long lease)
-            throws SQLException {
-        return db.updateWithId(statements().adopt(), heir, heir, lease, name, held.owner(), held.token(), heir);
-    }
-
-    @Override
-    public final void clamp(Connected db, String name, String owner) throws SQLException {
-        db.update(statements().clamp(), name, owner);
-    }
-
-    @Override
-    final boolean clearEnded(Connected db, String name, String owner) throws SQLException {
-        db.update(statements().release(), name, owner);
-        return false;
-    }
-
-    @Override
-    public final Query renew(List<Grant> grants) {
-        return new Query(sql().renew, List.of(json(grants)));
-    }
-
-    /** The write cannot name its rows, so this reads those whose lease began after it was sent. */
-    @Override
-    public final <T> List<T> renew(Connected db, List<Grant> grants, Connected.Reader<T> reader) throws SQLException {
-        long before = db.query(MySqlSql.CLOCK, row -> row.getLong(1)).get(0);
-        Query write = renew(grants);
-        db.update(write.sql(), write.parameters().toArray());
-        return db.query(sql().renewed, reader, write.parameters().get(0), before);
     }
 }

@@ -75,9 +75,9 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     private static final int COMPARISONS = 20;
 
     private final Duration callTimeout;
-    private final String acquireWithKey = acquire("true");
-    private final String take = TAKE + acquire("current_setting('mortise.key', true) = 'true'");
-    private final String release = statements().release() + "; " + UNLOCK;
+    private final String acquireWithKey = statements().acquire("true");
+    private final String take = TAKE + statements().acquire("current_setting('mortise.key', true) = 'true'");
+    private final String release = statements().texts().release() + "; " + UNLOCK;
 
     /** The server's processes that the open sessions are with, where a proxy is between. */
     private final Set<Integer> processes = ConcurrentHashMap.newKeySet();
@@ -333,7 +333,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
 
     @Override
     public Kept renew(Connected db, Object key, Grant grant) throws SQLException {
-        Query query = renew(List.of(grant));
+        Query query = statements().renew(List.of(grant));
         Object[] parameters = java.util.Arrays.copyOf(
                 query.parameters().toArray(), query.parameters().size() + 1);
         parameters[parameters.length - 1] = key;

@@ -1,10 +1,8 @@
 package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.SqlErrors.state;
-import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
 import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
 
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import java.nio.charset.StandardCharsets;
@@ -13,7 +11,6 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -35,33 +32,9 @@ class PostgresDialect extends ServerDialect {
 
     private static final int OLDEST = 14;
 
-    /**
-     * Not now(), which is the time of the transaction's start, before it waited for a row. Rounded down.
-     */
-    private static final String NOW = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
-
-    private static final String MICROS = "floor(extract(epoch FROM clock_timestamp()) * 1000000)::bigint";
-
-    /**
-     * In the statement, so that it costs no round trip and ends with it, whatever the role, the database or a pool have
-     * set. It is evaluated before the row is waited for.
-     */
-    static final String WAITS = "set_config('lock_timeout', ?, true)";
-
-    /**
-     * Part of every write that must last, whatever the role or the database has set: the commit waits for the disk and
-     * for a synchronous standby, and the server warns if that wait is cancelled.
-     */
-    private static final String DURABLE =
-            "set_config('synchronous_commit', 'on', true) || set_config('client_min_messages', 'warning', true)";
-
     /** The form of PostgreSQL's own {@code version()}. Imitations add their name, or leave out the compiler. */
     private static final Pattern GENUINE = Pattern.compile(
             "PostgreSQL \\d+(\\.\\d+|[a-z]+\\d*)( \\((?![^)]*(Greenplum|Cloudberry))[^)]*\\))?( on \\S+)?, compiled by .*, \\d+-bit");
-
-    private static String until(String lease) {
-        return NOW + " + " + lease + " + 1";
-    }
 
     final String schema;
     final String tableName;
@@ -72,9 +45,7 @@ class PostgresDialect extends ServerDialect {
     private final String quoted;
 
     private final String table;
-    private final String ours;
-    private final Statements statements;
-    private final String renew;
+    private final PostgresStatements statements;
 
     /** Whether sessions default to another isolation than READ COMMITTED. */
     private volatile boolean isolate;
@@ -101,78 +72,7 @@ class PostgresDialect extends ServerDialect {
         quoted = '"' + schema.replace("\"", "\"\"") + '"';
         tableName = lockTable.name().toLowerCase(Locale.ROOT);
         table = quoted + (tableName.equals(LockTable.USUAL_NAME) ? "." + tableName : ".\"" + tableName + '"');
-        ours = StoredLayout.isLockRow("l.");
-        // Who would lose does not get as far as the row: locking it would be a write, with a commit on the disk.
-        String acquire = acquire("NOT EXISTS (SELECT 1 FROM " + table
-                + " l WHERE l.name = q.name AND l.owner <> q.owner" + " AND l.until_ms > " + NOW + ")");
-        String look = "SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - (" + NOW + ") FROM "
-                + table + " l WHERE l.name = ?";
-        // Judged by the row as it was locked, not as the statement's snapshot has it. A row that the snapshot has with
-        // this owner and token, and that was not to be locked, is unknown.
-        renew = "WITH asked AS MATERIALIZED (SELECT a.name, a.owner, a.token, " + DURABLE + " AS durable"
-                + " FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, token)),"
-                + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM asked a JOIN " + table + " l"
-                + " ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND " + ours
-                + " FOR NO KEY UPDATE OF l SKIP LOCKED),"
-                + " renewed AS (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms") + " FROM mine m"
-                + " WHERE l.name = m.name AND m.until_ms > " + NOW + " RETURNING l.name, l.owner, l.token, l.lease_ms)"
-                + " SELECT a.name, a.owner, a.token, r.lease_ms FROM asked a"
-                + " LEFT JOIN renewed r USING (name, owner, token) LEFT JOIN mine m USING (name, owner, token)"
-                + " LEFT JOIN " + table + " l ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND "
-                + ours
-                + " WHERE l.name IS NULL OR m.name IS NOT NULL";
-        String release = "UPDATE " + table + " l SET owner = NULL"
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, " + WAITS + " AS waits,"
-                // A release that a crash undoes is a lease that ends by itself: not worth a wait for the disk.
-                + " set_config('synchronous_commit', 'off', true) AS soon) q"
-                + " WHERE l.name = q.name AND l.owner = q.owner AND " + ours
-                + " RETURNING CASE WHEN l.until_ms > " + NOW + " THEN 1 ELSE 0 END";
-        // Locked first and judged then: an UPDATE alone judges before it waits, and again only if the row was changed.
-        String adopt =
-                "WITH q AS MATERIALIZED (SELECT ?::text AS name, ?::text AS held, ?::bigint AS token, ?::text AS heir,"
-                        + " ?::bigint AS lease, " + WAITS + " AS waits, " + DURABLE + " AS durable),"
-                        + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM q JOIN " + table
-                        + " l"
-                        + " ON l.name = q.name WHERE " + ours
-                        + " AND ((l.owner = q.held AND l.token = q.token) OR l.owner = q.heir) FOR NO KEY UPDATE OF l)"
-                        + " UPDATE " + table + " l SET"
-                        + " token = CASE WHEN m.owner = q.heir THEN m.token ELSE greatest(m.token + 1, " + MICROS
-                        + ") END,"
-                        + " owner = q.heir, lease_ms = q.lease, until_ms = " + until("q.lease")
-                        + " FROM q, mine m WHERE l.name = m.name AND m.until_ms > " + NOW
-                        + " RETURNING l.token";
-        String clamp = "UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, " + WAITS + " AS waits) q"
-                + " WHERE l.name = q.name AND l.owner = q.owner AND " + ours
-                + " AND l.until_ms > " + until("l.lease_ms")
-                + " RETURNING 1";
-        statements = new Statements(
-                acquire,
-                look,
-                release,
-                adopt,
-                clamp,
-                Pruning.of(table, NOW, "?"),
-                Marks.of(table, "?", DURABLE + " IS NOT NULL"),
-                Listing.of(table, NOW, "?"));
-    }
-
-    /** {@link Dialect.Statements#acquire} that gets as far as the row only where this holds. */
-    final String acquire(String condition) {
-        return "INSERT INTO " + table + " AS l (name, format, strategy, token, owner, lease_ms, until_ms)"
-                + " SELECT q.name, " + FORMAT + ", '" + strategy() + "', " + MICROS + ", q.owner, q.lease, "
-                + until("q.lease")
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, ?::bigint AS lease, " + WAITS + " AS waits, "
-                + DURABLE + " AS durable) q"
-                + " WHERE " + condition
-                + " ON CONFLICT (name) DO UPDATE SET"
-                + " token = CASE WHEN l.owner = excluded.owner AND l.until_ms > " + NOW + " THEN l.token"
-                + " ELSE greatest(l.token + 1, " + MICROS + ") END,"
-                + " strategy = excluded.strategy, owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = "
-                + until("excluded.lease_ms")
-                + " WHERE " + ours
-                + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = excluded.owner)"
-                + " RETURNING l.token";
+        statements = new PostgresStatements(table, strategy);
     }
 
     @Override
@@ -185,7 +85,10 @@ class PostgresDialect extends ServerDialect {
         return new PostgresErrors(table, quoted);
     }
 
-    // ---- Connections ---------------------------------------------------------------------------------------------
+    @Override
+    public final PostgresStatements statements() {
+        return statements;
+    }
 
     @Override
     PlainSession session(Connection connection) {
@@ -275,7 +178,8 @@ class PostgresDialect extends ServerDialect {
                     "GRANT SELECT, INSERT, UPDATE ON " + table + " TO the role",
                     null);
         }
-        try (PreparedStatement statement = connection.prepareStatement(statements.look())) {
+        try (PreparedStatement statement =
+                connection.prepareStatement(statements.texts().look())) {
             // No lock has this name; a table with other columns fails here.
             statement.setString(1, "");
             statement.executeQuery().close();
@@ -334,42 +238,5 @@ class PostgresDialect extends ServerDialect {
                 }
             }
         }
-    }
-
-    @Override
-    public boolean limitsWaits() {
-        return true;
-    }
-
-    // ---- Statements ----------------------------------------------------------------------------------------------
-
-    @Override
-    public Statements statements() {
-        return statements;
-    }
-
-    @Override
-    public Query renew(List<Grant> grants) {
-        String[] names = new String[grants.size()];
-        String[] owners = new String[grants.size()];
-        Long[] tokens = new Long[grants.size()];
-        for (int i = 0; i < names.length; i++) {
-            Grant grant = grants.get(i);
-            names[i] = StoredLayout.encode(grant.name());
-            owners[i] = grant.owner();
-            tokens[i] = grant.token();
-        }
-        return new Query(renew, List.of(names, owners, tokens));
-    }
-
-    @Override
-    public boolean silenceMeansEnded() {
-        return false;
-    }
-
-    @Override
-    public int largestBatch() {
-        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
-        return 1024;
     }
 }

@@ -7,7 +7,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** A name's row, as {@link Dialect.Statements#look} answers it. */
+/** A name's row, as {@link StatementTexts#look} answers it. */
 final class Row {
     private final int format;
     private final @Nullable String strategy;

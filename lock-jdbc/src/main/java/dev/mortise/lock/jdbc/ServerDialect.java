@@ -29,8 +29,8 @@ abstract class ServerDialect implements Dialect {
         this.strategy = strategy;
     }
 
-    @Override
-    public final String strategy() {
+    /** The value that this client writes to the column {@code strategy}. */
+    final String strategy() {
         return strategy;
     }
 

@@ -1,9 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
-import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
 
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
@@ -14,12 +12,10 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.Set;
-import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
@@ -36,51 +32,6 @@ final class SqliteDialect implements Dialect {
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
             StoreEvent.STORE_RESTART);
-
-    /** The wall clock in milliseconds. SQLite reads it once a statement, when first asked: after it has its locks. */
-    private static final String NOW = "CAST(round(unixepoch('subsec') * 1000) AS INTEGER)";
-
-    private static final String OURS = StoredLayout.isLockRow("");
-
-    /** Rounded up by the millisecond that NOW may have been rounded down by. */
-    private static String until(String lease) {
-        return NOW + " + " + lease + " + 1";
-    }
-
-    private static String nextToken(String floor) {
-        return "max(token + 1, " + floor + ")";
-    }
-
-    private static final String ACQUIRE = "INSERT INTO mortise_lock"
-            + " (name, format, strategy, token, owner, lease_ms, until_ms)"
-            + " VALUES (?1, " + FORMAT + ", '" + TABLE + "', " + NOW + " * 1000, ?2, ?3, " + until("?3") + ")"
-            + " ON CONFLICT (name) DO UPDATE SET"
-            + " token = CASE WHEN owner = excluded.owner AND until_ms > " + NOW + " THEN token"
-            + " ELSE " + nextToken("excluded.token") + " END,"
-            + " strategy = excluded.strategy, owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = excluded.until_ms"
-            + " WHERE " + OURS
-            + " AND (owner IS NULL OR until_ms <= " + NOW + " OR owner = excluded.owner)"
-            + " RETURNING token";
-
-    private static final String LOOK =
-            "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM mortise_lock WHERE name = ?1";
-
-    // The end stays as it was: it tells here whether the claim was live, and a row without an owner is free anyway.
-    private static final String RELEASE = "UPDATE mortise_lock SET owner = NULL"
-            + " WHERE name = ?1 AND owner = ?2 AND " + OURS
-            + " RETURNING until_ms > " + NOW;
-
-    private static final String ADOPT = "UPDATE mortise_lock SET"
-            + " token = CASE WHEN owner = ?4 THEN token ELSE " + nextToken(NOW + " * 1000") + " END,"
-            + " owner = ?4, lease_ms = ?5, until_ms = " + until("?5")
-            + " WHERE name = ?1 AND " + OURS + " AND until_ms > " + NOW
-            + " AND ((owner = ?2 AND token = ?3) OR owner = ?4)"
-            + " RETURNING token";
-
-    private static final String CLAMP = "UPDATE mortise_lock SET until_ms = " + until("lease_ms")
-            + " WHERE name = ?1 AND owner = ?2 AND " + OURS
-            + " AND until_ms > " + until("lease_ms")
-            + " RETURNING 1";
 
     /** Settings that the lock depends on, with what SQLite must answer. Set by us, whatever the URL says. */
     private static final Map<String, String[]> SETTINGS = Map.of(
@@ -111,7 +62,7 @@ final class SqliteDialect implements Dialect {
 
     private final LockTable lockTable;
     private final String table;
-    private final Statements statements;
+    private final LockStatements statements;
     private final String store;
     private final StoreFile file;
     private final String query;
@@ -132,15 +83,7 @@ final class SqliteDialect implements Dialect {
         this.wrapping = wrapping;
         lockTable = LockTable.of(uri);
         table = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
-        statements = new Statements(
-                named(ACQUIRE),
-                named(LOOK),
-                named(RELEASE),
-                named(ADOPT),
-                named(CLAMP),
-                Pruning.of(table, NOW, "?"),
-                Marks.of(table, "?"),
-                Listing.of(table, NOW, "?"));
+        statements = new SqliteStatements(table);
         // The driver trims it, too.
         String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
         int question = rest.indexOf('?');
@@ -153,15 +96,6 @@ final class SqliteDialect implements Dialect {
                             + " can disable locking");
         }
         file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
-    }
-
-    private String named(String sql) {
-        return sql.replace(LockTable.USUAL_NAME, table);
-    }
-
-    @Override
-    public String strategy() {
-        return TABLE;
     }
 
     @Override
@@ -177,6 +111,11 @@ final class SqliteDialect implements Dialect {
     @Override
     public SqlErrors errors() {
         return new SqliteErrors(file);
+    }
+
+    @Override
+    public LockStatements statements() {
+        return statements;
     }
 
     /** One: SQLite has one write lock, and whoever waits for it waits outside of the connection. */
@@ -315,7 +254,7 @@ final class SqliteDialect implements Dialect {
         }
         try {
             // Finds a table with other columns, and reads the file, so that its companions are there.
-            connection.prepareStatement(statements.acquire()).close();
+            connection.prepareStatement(statements.texts().acquire()).close();
             try (Statement statement = connection.createStatement()) {
                 one(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
             }
@@ -356,58 +295,6 @@ final class SqliteDialect implements Dialect {
             // It is given up either way; nothing of value was left in it.
             System.getLogger(SqliteDialect.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
         }
-    }
-
-    @Override
-    public boolean limitsWaits() {
-        return false;
-    }
-
-    // ---- Statements ----------------------------------------------------------------------------------------------
-
-    @Override
-    public Statements statements() {
-        return statements;
-    }
-
-    @Override
-    public Query renew(List<Grant> grants) {
-        // Rounded up to a power of two with repeats of the last, so that few statements are ever prepared.
-        int size = Integer.highestOneBit(2 * grants.size() - 1);
-        Object[] parameters = new Object[3 * size];
-        for (int i = 0; i < size; i++) {
-            Grant grant = grants.get(Math.min(i, grants.size() - 1));
-            parameters[3 * i] = StoredLayout.encode(grant.name());
-            parameters[3 * i + 1] = grant.owner();
-            parameters[3 * i + 2] = grant.token();
-        }
-        return new Query(named(renew(size)), List.of(parameters));
-    }
-
-    @Override
-    public boolean silenceMeansEnded() {
-        return true;
-    }
-
-    static String renew(int size) {
-        // The names once more by themselves: so SQLite looks each up by its key, whatever it believes of the table's
-        // size. With the list of three alone, or joined, it may read the whole table.
-        StringJoiner names = new StringJoiner(", ", "(", ")");
-        StringJoiner claims = new StringJoiner(", ", "(VALUES ", ")");
-        for (int i = 1; i <= 3 * size; i += 3) {
-            names.add("?" + i);
-            claims.add("(?" + i + ", ?" + (i + 1) + ", ?" + (i + 2) + ")");
-        }
-        return "UPDATE mortise_lock SET until_ms = " + until("lease_ms")
-                + " WHERE name IN " + names + " AND (name, owner, token) IN " + claims
-                + " AND " + OURS + " AND until_ms > " + NOW
-                + " RETURNING name, owner, token, lease_ms";
-    }
-
-    @Override
-    public int largestBatch() {
-        // Three variables each; SQLite allows 32,766.
-        return 1024;
     }
 
     /**

@@ -6,7 +6,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The lock table has one {@link Row} per encoded name. Its DDL is in each database's {@code .sql} resource, and the
- * statements are in each {@link Dialect}.
+ * statements are in each {@link LockStatements}.
  */
 final class StoredLayout {
     /** The version of the layout that this client reads and writes. */

@@ -58,10 +58,10 @@ final class TableAcquisition {
             }
         }
         String acquire = freeLately.remove(name)
-                ? dialect.acquireAtOnce()
-                : dialect.statements().acquire();
+                ? dialect.statements().acquireAtOnce()
+                : dialect.statements().texts().acquire();
         Optional<Grant> grant = connections.send(tried, Effect.WRITE, call, (db, since) -> {
-            return Optional.ofNullable(dialect.acquire(db, acquire, name, claim.owner(), lease))
+            return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), lease))
                     .map(token -> claim.granted(Duration.ofMillis(lease), token, since));
         });
         if (grant.isPresent()) {
@@ -83,7 +83,7 @@ final class TableAcquisition {
             // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
             // deadline.
             connections.send(tried, Effect.NONE, call, (db, since) -> {
-                dialect.clamp(db, name, String.valueOf(row.owner));
+                dialect.statements().clamp(db, name, String.valueOf(row.owner));
                 return true;
             });
             rest = row.lease + 1;
@@ -103,7 +103,7 @@ final class TableAcquisition {
                     tried,
                     Effect.WRITE,
                     call,
-                    (db, since) -> Optional.ofNullable(dialect.adopt(db, name, held, heir.owner(), lease))
+                    (db, since) -> Optional.ofNullable(dialect.statements().adopt(db, name, held, heir.owner(), lease))
                             .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
             if (grant.isEmpty()) {
                 // Throws if the row has an unknown format or strategy.

@@ -80,7 +80,7 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     /** Returns how many rows it deleted. */
     long prune(Duration unusedFor) {
-        return dialect.statements().pruning().run(connections, unusedFor);
+        return dialect.statements().texts().pruning().run(connections, unusedFor);
     }
 
     /** For tests: how many names are remembered as held. */
@@ -127,7 +127,10 @@ final class TableBackend implements LockBackend, ServerVersions {
     boolean release(Claim claim, Duration limit) {
         String name = StoredLayout.encode(claim.name());
         boolean live = connections.uninterrupted(
-                limit, "release " + name, Effect.WRITE, (db, since) -> dialect.release(db, name, claim.owner()));
+                limit,
+                "release " + name,
+                Effect.WRITE,
+                (db, since) -> dialect.statements().release(db, name, claim.owner()));
         if (live) {
             acquisition.onReleased(name);
         }
@@ -146,12 +149,12 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     @Override
     public Map<String, Holder> holders(String prefix, int limit) {
-        return dialect.statements().listing().run(connections, prefix, limit);
+        return dialect.statements().texts().listing().run(connections, prefix, limit);
     }
 
     @Override
     public OptionalLong advance(Claim by, long from, long to) {
-        return dialect.statements().marks().advance(dialect, connections, by, from, to);
+        return dialect.statements().texts().marks().advance(dialect, connections, by, from, to);
     }
 
     @Override

@@ -112,7 +112,7 @@ final class TableConnections {
                 tried,
                 Effect.NONE,
                 call,
-                (db, since) -> db.query(dialect.statements().look(), Row::new, name));
+                (db, since) -> db.query(dialect.statements().texts().look(), Row::new, name));
         return StoredLayout.ownRow(rows, dialect, tried);
     }
 
@@ -169,7 +169,9 @@ final class TableConnections {
             db = source.borrow(limit(call));
             db.session.limit(limit(call));
             // Half of what is left: the database gives a wait up, and says so, before we do.
-            db.waits = dialect.limitsWaits() ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000)) : 0;
+            db.waits = dialect.statements().limitsWaits()
+                    ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
+                    : 0;
             sent = true;
             T answer;
             try {

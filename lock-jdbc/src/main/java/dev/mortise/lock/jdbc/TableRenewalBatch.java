@@ -38,8 +38,9 @@ final class TableRenewalBatch {
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         List<String> keys = new ArrayList<>(asked.keySet());
-        for (int from = 0; from < keys.size(); from += dialect.largestBatch()) {
-            List<String> batch = keys.subList(from, Math.min(keys.size(), from + dialect.largestBatch()));
+        for (int from = 0; from < keys.size(); from += dialect.statements().largestBatch()) {
+            List<String> batch = keys.subList(
+                    from, Math.min(keys.size(), from + dialect.statements().largestBatch()));
             try {
                 renew(batch, asked, call, live, ended);
             } catch (LockStoreException e) {
@@ -56,19 +57,19 @@ final class TableRenewalBatch {
     private void renew(List<String> keys, Map<String, Grant> asked, Call call, List<Grant> live, List<Grant> ended)
             throws InterruptedException {
         Set<String> silent = new LinkedHashSet<>(keys);
-        ask(dialect::renew, silent, asked, call, live, ended);
-        if (dialect.silenceMeansEnded()) {
+        ask(dialect.statements()::renew, silent, asked, call, live, ended);
+        if (dialect.statements().silenceMeansEnded()) {
             // The statement has committed, so a grant that it did not renew has ended.
             silent.forEach(key -> ended.add(grant(asked, key)));
         } else if (!silent.isEmpty()) {
             // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
-                Query whether = dialect.ended(
-                        silent.stream().map(key -> grant(asked, key)).toList());
+                Query whether = dialect.statements()
+                        .ended(silent.stream().map(key -> grant(asked, key)).toList());
                 if (whether != null) {
                     ask((db, grants, reader) -> db.query(whether, reader), silent, asked, call, live, ended);
                 }
-                ask(dialect::renew, silent, asked, call, live, ended);
+                ask(dialect.statements()::renew, silent, asked, call, live, ended);
             } catch (LockStoreException e) {
                 System.getLogger(TableRenewalBatch.class.getName())
                         .log(System.Logger.Level.DEBUG, "renew once more", e);

@@ -177,20 +177,20 @@ class PostgresStatementsTest {
                     + " FROM generate_series(1, 20000) i");
             for (String mode : List.of("force_generic_plan", "force_custom_plan")) {
                 statement.execute("SET plan_cache_mode = " + mode);
-                assertThat(plan(connection, dialect.statements().acquire(), "x1", "o~1", 1000L, "250"))
+                assertThat(plan(connection, dialect.statements().texts().acquire(), "x1", "o~1", 1000L, "250"))
                         .doesNotContain("Seq Scan on mortise_lock");
                 for (String sql : List.of(
-                        dialect.statements().look(),
-                        dialect.statements().release(),
-                        dialect.statements().clamp())) {
+                        dialect.statements().texts().look(),
+                        dialect.statements().texts().release(),
+                        dialect.statements().texts().clamp())) {
                     assertThat(plan(connection, sql, "x1", "o~1", "250")).doesNotContain("Seq Scan on mortise_lock");
                 }
-                assertThat(plan(connection, dialect.statements().adopt(), "x1", "o~1", 1L, "h~1", 1000L, "250"))
+                assertThat(plan(connection, dialect.statements().texts().adopt(), "x1", "o~1", 1L, "h~1", 1000L, "250"))
                         .doesNotContain("Seq Scan on mortise_lock");
                 Array names = connection.createArrayOf("text", new String[] {"x1", "x2"});
                 Array owners = connection.createArrayOf("text", new String[] {"o~1", "o~2"});
                 Array tokens = connection.createArrayOf("bigint", new Long[] {1L, 1L});
-                String renew = dialect.renew(List.of()).sql();
+                String renew = dialect.statements().renew(List.of()).sql();
                 assertThat(plan(connection, renew, names, owners, tokens)).doesNotContain("Seq Scan on mortise_lock");
                 statement.execute("ANALYZE mortise_lock");
             }

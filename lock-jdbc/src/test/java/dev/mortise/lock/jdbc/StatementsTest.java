@@ -161,13 +161,13 @@ class StatementsTest {
     static List<String> statements() {
         SqliteDialect dialect = new SqliteDialect(new SqliteStore(Path.of("x")).uri());
         return List.of(
-                dialect.statements().acquire(),
-                dialect.statements().look(),
-                SqliteDialect.renew(1),
-                SqliteDialect.renew(1024),
-                dialect.statements().release(),
-                dialect.statements().adopt(),
-                dialect.statements().clamp());
+                dialect.statements().texts().acquire(),
+                dialect.statements().texts().look(),
+                SqliteStatements.renew(1),
+                SqliteStatements.renew(1024),
+                dialect.statements().texts().release(),
+                dialect.statements().texts().adopt(),
+                dialect.statements().texts().clamp());
     }
 
     /** No statement reads the whole table, with and without statistics. */
@@ -203,7 +203,7 @@ class StatementsTest {
             wait.execute("PRAGMA busy_timeout = 20000");
             // Prepared before, as our statements are.
             PreparedStatement acquire = waiter.prepareStatement(
-                    new SqliteDialect(store.uri()).statements().acquire());
+                    new SqliteDialect(store.uri()).statements().texts().acquire());
             acquire.setString(1, "n");
             acquire.setString(2, "waiter~1");
             acquire.setLong(3, 30_000);

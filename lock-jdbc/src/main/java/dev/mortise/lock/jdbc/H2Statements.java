@@ -1,0 +1,95 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.StoredLayout.FORMAT;
+import static dev.mortise.lock.jdbc.StoredLayout.TABLE;
+
+import dev.mortise.lock.spi.Grant;
+import java.util.List;
+
+/** H2's statements for one lock table. */
+final class H2Statements implements LockStatements {
+    private static final String OURS = StoredLayout.isLockRow("l.");
+
+    /** Rounded down. */
+    private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
+
+    private static final String MICROS = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000) AS BIGINT)";
+
+    private static String until(String lease) {
+        return NOW + " + " + lease + " + 1";
+    }
+
+    private final StatementTexts texts;
+    private final String renew;
+
+    H2Statements(String table) {
+        String acquire = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
+                + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
+                + " CAST(? AS VARCHAR(128)) AS o, CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
+                + " WHEN MATCHED AND " + OURS + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = q.o)"
+                + " THEN UPDATE SET token = CASE WHEN l.owner = q.o AND l.until_ms > " + NOW + " THEN l.token"
+                + " ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
+                + " strategy = '" + TABLE + "', owner = q.o, lease_ms = q.ms, until_ms = " + until("q.ms")
+                + " WHEN NOT MATCHED THEN INSERT (name, format, strategy, token, owner, lease_ms, until_ms)"
+                + " VALUES (q.n, " + FORMAT + ", '" + TABLE + "', " + MICROS + ", q.o, q.ms, " + until("q.ms") + "))";
+        String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
+                + " WHERE name = ?";
+        // The grants in the outer loop, and their rows by key.
+        renew = "SELECT name, owner, token, lease_ms FROM FINAL TABLE (MERGE INTO " + table + " l USING (SELECT * FROM"
+                + " UNNEST(CAST(? AS VARCHAR(1536) ARRAY), CAST(? AS VARCHAR(128) ARRAY), CAST(? AS BIGINT ARRAY))"
+                + " AS a(n, o, t)) q ON l.name = q.n AND l.owner = q.o AND l.token = q.t"
+                + " WHEN MATCHED AND " + OURS + " AND l.until_ms > " + NOW + " THEN UPDATE SET until_ms = "
+                + until("l.lease_ms") + ")";
+        String release = "SELECT CASE WHEN until_ms > " + NOW + " THEN 1 ELSE 0 END FROM FINAL TABLE (UPDATE " + table
+                + " l SET owner = NULL WHERE l.name = ? AND l.owner = ? AND " + OURS + ")";
+        String adopt = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
+                + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
+                + " CAST(? AS VARCHAR(128)) AS held, CAST(? AS BIGINT) AS t, CAST(? AS VARCHAR(128)) AS heir,"
+                + " CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
+                + " WHEN MATCHED AND " + OURS + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir)"
+                + " AND l.until_ms > " + NOW + " THEN UPDATE SET"
+                + " token = CASE WHEN l.owner = q.heir THEN l.token ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
+                + " owner = q.heir, lease_ms = q.ms, until_ms = " + until("q.ms") + ")";
+        String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
+                + " WHERE l.name = ? AND l.owner = ? AND " + OURS + " AND l.until_ms > " + until("l.lease_ms") + ")";
+        // As bytes, because the database may have a collation. Some compatibility modes have no LIMIT.
+        Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
+        texts = new StatementTexts(
+                acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
+    }
+
+    @Override
+    public StatementTexts texts() {
+        return texts;
+    }
+
+    @Override
+    public boolean limitsWaits() {
+        return false;
+    }
+
+    @Override
+    public Query renew(List<Grant> grants) {
+        Object[] names = new Object[grants.size()];
+        Object[] owners = new Object[grants.size()];
+        Object[] tokens = new Object[grants.size()];
+        for (int i = 0; i < names.length; i++) {
+            Grant grant = grants.get(i);
+            names[i] = StoredLayout.encode(grant.name());
+            owners[i] = grant.owner();
+            tokens[i] = grant.token();
+        }
+        return new Query(renew, List.of(names, owners, tokens));
+    }
+
+    /** A row that somebody keeps locked makes the whole statement fail. */
+    @Override
+    public boolean silenceMeansEnded() {
+        return true;
+    }
+
+    @Override
+    public int largestBatch() {
+        return 1024;
+    }
+}
