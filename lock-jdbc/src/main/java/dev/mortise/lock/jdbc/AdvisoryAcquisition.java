@@ -96,7 +96,7 @@ final class AdvisoryAcquisition {
             // The untimed tryLock ignores interrupts, which would leak a new state.
             if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
                 throw Failures.timeout(
-                        dialect, tried, "timed out waiting for another call on this claim", "retry", true);
+                        dialect.store(), tried, "timed out waiting for another call on this claim", "retry", true);
             }
             try {
                 // It may have been taken out while we waited for the turn.
@@ -117,7 +117,7 @@ final class AdvisoryAcquisition {
             Grant had = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
             Kept kept = renewal.renew(state, key, had, sessions.callEnd());
             if (kept.lease() == Kept.UNKNOWN) {
-                throw Failures.timeout(dialect, tried, "the lock's row cannot be renewed now", "retry", true);
+                throw Failures.timeout(dialect.store(), tried, "the lock's row cannot be renewed now", "retry", true);
             }
             if (kept.lease() > 0) {
                 return Attempt.granted(claim.granted(Duration.ofMillis(kept.lease()), state.token(), state.since()));
@@ -289,7 +289,7 @@ final class AdvisoryAcquisition {
                 }
             });
         } catch (RejectedExecutionException e) {
-            throw Failures.closed(dialect, tried);
+            throw Failures.closed(dialect.store(), tried);
         }
         try {
             return had.get(nanos + sessions.callNanos(), TimeUnit.NANOSECONDS);

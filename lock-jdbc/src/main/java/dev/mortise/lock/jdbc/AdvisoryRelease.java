@@ -32,7 +32,11 @@ final class AdvisoryRelease {
         if (state != null) {
             if (!takeTurn(state, end)) {
                 throw Failures.timeout(
-                        dialect, "release " + name, "timed out waiting for another call on this claim", "retry", false);
+                        dialect.store(),
+                        "release " + name,
+                        "timed out waiting for another call on this claim",
+                        "retry",
+                        false);
             }
             try {
                 if (state.isGranted()) {

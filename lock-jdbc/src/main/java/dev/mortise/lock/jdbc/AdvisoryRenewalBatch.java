@@ -98,7 +98,7 @@ final class AdvisoryRenewalBatch {
             try {
                 all.add(CompletableFuture.runAsync(work, sessions.threads()));
             } catch (RejectedExecutionException e) {
-                throw Failures.closed(dialect, "renew");
+                throw Failures.closed(dialect.store(), "renew");
             }
         }
         try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(end.left()))) {

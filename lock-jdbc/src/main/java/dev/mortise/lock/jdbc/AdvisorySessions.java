@@ -76,7 +76,7 @@ final class AdvisorySessions implements SessionSource {
     @Nullable
     Row look(AdvisorySession session, String tried, String name) throws SQLException {
         return StoredLayout.ownRow(
-                session.db().query(dialect.statements().texts().look(), Row::new, name), dialect, tried);
+                session.db().query(dialect.statements().texts().look(), Row::new, name), dialect.store(), tried);
     }
 
     /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */
@@ -198,7 +198,7 @@ final class AdvisorySessions implements SessionSource {
 
     void requireOpen(String tried) {
         if (closed) {
-            throw Failures.closed(dialect, tried);
+            throw Failures.closed(dialect.store(), tried);
         }
     }
 

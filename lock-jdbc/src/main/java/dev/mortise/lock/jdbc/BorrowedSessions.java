@@ -4,16 +4,16 @@ import java.sql.SQLException;
 
 /** Sessions on the application's connections, each given back after one call. */
 final class BorrowedSessions implements SessionSource {
-    private final Dialect dialect;
+    private final SessionFactory factory;
     private volatile boolean again;
 
-    BorrowedSessions(Dialect dialect) {
-        this.dialect = dialect;
+    BorrowedSessions(SessionFactory factory) {
+        this.factory = factory;
     }
 
     @Override
     public Connected borrow(long nanos) throws SQLException {
-        Connected db = new Connected(dialect.open(again, nanos));
+        Connected db = new Connected(factory.open(again, nanos));
         again = true;
         return db;
     }

@@ -14,7 +14,7 @@ interface ConnectionSource {
 
     Connection connect(long nanos) throws SQLException;
 
-    /** See {@link Dialect#connectTime}. */
+    /** See {@link SessionFactory#connectTime}. */
     default Duration connectTime() {
         return Duration.ZERO;
     }

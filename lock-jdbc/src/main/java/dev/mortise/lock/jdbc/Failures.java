@@ -35,11 +35,11 @@ final class Failures {
     }
 
     /** A timeout inside the client, such as a wait for a free connection. */
-    static LockStoreException timeout(Dialect dialect, String tried, String what, String advice, boolean effect) {
-        return StoreFailure.unavailable(what, advice, effect, null).toException(dialect.store(), tried);
+    static LockStoreException timeout(String store, String tried, String what, String advice, boolean effect) {
+        return StoreFailure.unavailable(what, advice, effect, null).toException(store, tried);
     }
 
-    static LockStoreException closed(Dialect dialect, String tried) {
-        return StoreFailure.closed().toException(dialect.store(), tried);
+    static LockStoreException closed(String store, String tried) {
+        return StoreFailure.closed().toException(store, tried);
     }
 }

@@ -47,7 +47,7 @@ record Marks(String raise, String read, String insert, String confirm) {
     }
 
     /** See {@link dev.mortise.lock.spi.LockBackend#advance}. A write is repeated only if it certainly had no effect. */
-    OptionalLong advance(Dialect dialect, TableConnections connections, Claim by, long from, long to) {
+    OptionalLong advance(String store, TableConnections connections, Claim by, long from, long to) {
         String name = StoredLayout.mark(by.name());
         String owner = by.owner();
         String tried = (from < 0 ? "read" : "set") + " the mark of " + name.strip();
@@ -61,7 +61,7 @@ record Marks(String raise, String read, String insert, String confirm) {
                                 (db, since) -> db.update(raise, to, owner, name, owner, from) == 1)) {
                     return OptionalLong.empty();
                 }
-                Mark mark = read(dialect, connections, tried, name, call);
+                Mark mark = read(store, connections, tried, name, call);
                 if (mark != null && mark.owner().equals(owner)) {
                     // The earlier write is visible, but may not be on the standby. A new commit waits for both.
                     connections.send(tried, Effect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
@@ -80,13 +80,13 @@ record Marks(String raise, String read, String insert, String confirm) {
                     collided = true;
                 }
                 if (call.deadline().isOver()) {
-                    throw Failures.timeout(dialect, tried, "other clients kept changing it", "retry", false);
+                    throw Failures.timeout(store, tried, "other clients kept changing it", "retry", false);
                 }
             }
         });
     }
 
-    private @Nullable Mark read(Dialect dialect, TableConnections connections, String tried, String name, Call call)
+    private @Nullable Mark read(String store, TableConnections connections, String tried, String name, Call call)
             throws InterruptedException {
         List<Mark> rows = connections.send(tried, Effect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
         if (rows.isEmpty()) {
@@ -94,7 +94,7 @@ record Marks(String raise, String read, String insert, String confirm) {
         }
         if (!rows.get(0).known()) {
             throw new LockStoreException(
-                    dialect.store(),
+                    store,
                     tried + ": its row is not a mark of format " + StoredLayout.FORMAT,
                     "use the same version of Mortise in all clients of this store, or delete that row",
                     false,

@@ -13,6 +13,7 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,7 +26,8 @@ final class PooledSessions implements SessionSource {
 
     private static final Duration LONGEST_IDLE = Duration.ofMinutes(1);
 
-    private final ServerDialect dialect;
+    private final SessionFactory factory;
+    private final Function<Connection, Session> toSession;
     private final Duration callTimeout;
     private final Connector borrower = Connector.forPool(
             "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
@@ -43,8 +45,9 @@ final class PooledSessions implements SessionSource {
     private volatile @Nullable HikariDataSource pool;
     private volatile boolean closed;
 
-    PooledSessions(ServerDialect dialect, Duration callTimeout) {
-        this.dialect = dialect;
+    PooledSessions(SessionFactory factory, Function<Connection, Session> toSession, Duration callTimeout) {
+        this.factory = factory;
+        this.toSession = toSession;
         this.callTimeout = callTimeout;
         timer.setRemoveOnCancelPolicy(true);
     }
@@ -54,7 +57,7 @@ final class PooledSessions implements SessionSource {
     public Connected borrow(long nanos) throws SQLException {
         HikariDataSource known = pool;
         if (known == null) {
-            first.set(dialect.open(false, nanos).connection());
+            first.set(factory.open(false, nanos).connection());
             pool = new HikariDataSource(config());
             // Loading the pool's classes is not the server's delay.
             return borrow(Math.max(nanos, TimeUnit.SECONDS.toNanos(3)));
@@ -71,7 +74,7 @@ final class PooledSessions implements SessionSource {
                     return known.getConnection();
                 },
                 nanos);
-        Connected db = new Connected(dialect.session(connection));
+        Connected db = new Connected(toSession.apply(connection));
         loans.begin(db);
         return db;
     }
@@ -85,13 +88,13 @@ final class PooledSessions implements SessionSource {
         config.setPoolName("mortise-jdbc-pool");
         config.setThreadFactory(Threads.factory("mortise-jdbc-pool"));
         config.setScheduledExecutor(timer);
-        config.setMaximumPoolSize(dialect.sessions());
+        config.setMaximumPoolSize(factory.sessions());
         config.setMinimumIdle(0);
         config.setIdleTimeout(LONGEST_IDLE.toMillis());
         config.setInitializationFailTimeout(-1);
         config.setConnectionTimeout(Math.max(callTimeout.toMillis(), TimeUnit.SECONDS.toMillis(3)) + SHORTEST_MILLIS);
         // A call has time to find that every connection is dead.
-        config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (dialect.sessions() + 2)));
+        config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (factory.sessions() + 2)));
         return config;
     }
 
@@ -108,7 +111,7 @@ final class PooledSessions implements SessionSource {
                     throw new SQLException("the pool is closed");
                 }
                 try {
-                    opened = dialect.open(true, callTimeout.toNanos()).connection();
+                    opened = factory.open(true, callTimeout.toNanos()).connection();
                 } catch (Connector.Timeout e) {
                     awaitDemand();
                 } catch (SQLException | RuntimeException e) {

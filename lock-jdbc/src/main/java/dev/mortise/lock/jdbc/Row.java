@@ -38,11 +38,11 @@ final class Row {
     }
 
     /** Refuses a row of an unknown format or strategy. */
-    void requireOurs(Dialect dialect, String tried) {
+    void requireOurs(String store, String tried) {
         if (format != StoredLayout.FORMAT
                 || !(StoredLayout.TABLE.equals(strategy) || StoredLayout.ADVISORY.equals(strategy))) {
             throw new LockStoreException(
-                    dialect.store(),
+                    store,
                     tried + ": its row has format " + format + " and strategy " + strategy
                             + ", but this client supports format " + StoredLayout.FORMAT + " and strategy "
                             + StoredLayout.TABLE

@@ -46,7 +46,7 @@ abstract class ServerDialect implements Dialect {
 
     @Override
     public final SessionSource sessionSource(Duration callTimeout) {
-        return source.own() ? new PooledSessions(this, callTimeout) : new BorrowedSessions(this);
+        return source.own() ? new PooledSessions(this, this::session, callTimeout) : new BorrowedSessions(this);
     }
 
     @Override

@@ -7,19 +7,19 @@ import org.jspecify.annotations.Nullable;
 /** The one connection of a SQLite client, reopened after an error. Its callers take turns. */
 final class SingleSession implements SessionSource {
     private final AtomicReference<@Nullable Connected> idle = new AtomicReference<>();
-    private final Dialect dialect;
+    private final SessionFactory factory;
     private volatile boolean again;
     private volatile boolean closed;
 
-    SingleSession(Dialect dialect) {
-        this.dialect = dialect;
+    SingleSession(SessionFactory factory) {
+        this.factory = factory;
     }
 
     @Override
     public Connected borrow(long nanos) throws SQLException {
         Connected db = idle.getAndSet(null);
         if (db == null) {
-            db = new Connected(dialect.open(again, nanos));
+            db = new Connected(factory.open(again, nanos));
             again = true;
         }
         return db;

@@ -61,11 +61,11 @@ final class StoredLayout {
     }
 
     /** Returns the only row of a lookup, or null. Refuses a row of an unknown format or strategy. */
-    static @Nullable Row ownRow(List<Row> rows, Dialect dialect, String tried) {
+    static @Nullable Row ownRow(List<Row> rows, String store, String tried) {
         if (rows.isEmpty()) {
             return null;
         }
-        rows.get(0).requireOurs(dialect, tried);
+        rows.get(0).requireOurs(store, tried);
         return rows.get(0);
     }
 }

@@ -154,7 +154,7 @@ final class TableBackend implements LockBackend, ServerVersions {
 
     @Override
     public OptionalLong advance(Claim by, long from, long to) {
-        return dialect.statements().texts().marks().advance(dialect, connections, by, from, to);
+        return dialect.statements().texts().marks().advance(dialect.store(), connections, by, from, to);
     }
 
     @Override

@@ -113,7 +113,7 @@ final class TableConnections {
                 Effect.NONE,
                 call,
                 (db, since) -> db.query(dialect.statements().texts().look(), Row::new, name));
-        return StoredLayout.ownRow(rows, dialect, tried);
+        return StoredLayout.ownRow(rows, dialect.store(), tried);
     }
 
     /** Does the work in its turn, again and again while the database is busy with others, until the wait is over. */
@@ -123,9 +123,9 @@ final class TableConnections {
         for (boolean first = true; ; first = false) {
             if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
                 throw closed
-                        ? Failures.closed(dialect, tried)
+                        ? Failures.closed(dialect.store(), tried)
                         : Failures.timeout(
-                                dialect,
+                                dialect.store(),
                                 tried,
                                 "other calls of this client kept the connection for too long",
                                 dialect.sessions() == 1
@@ -164,7 +164,7 @@ final class TableConnections {
         boolean keep = false;
         try {
             if (closed) {
-                throw Failures.closed(dialect, tried);
+                throw Failures.closed(dialect.store(), tried);
             }
             db = source.borrow(limit(call));
             db.session.limit(limit(call));
@@ -190,7 +190,7 @@ final class TableConnections {
             return answer;
         } catch (SQLException e) {
             if (closed && !sent) {
-                throw Failures.closed(dialect, tried);
+                throw Failures.closed(dialect.store(), tried);
             }
             if (dialect.errors().isBroken(e) && db != null) {
                 source.distrustIdle();
