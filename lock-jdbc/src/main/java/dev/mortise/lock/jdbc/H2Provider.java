@@ -1,24 +1,18 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.internal.UriText;
+import static dev.mortise.lock.jdbc.H2Url.SCHEME;
+
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
-import java.sql.Connection;
-import java.sql.Driver;
-import java.sql.SQLException;
-import java.time.Duration;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
-import java.util.Properties;
 
 /** Opens locks in an H2 database: {@code jdbc:h2:tcp://host/database}. Found by its scheme; not for users. */
 public final class H2Provider implements BackendProvider {
-    private static final String SCHEME = "jdbc:h2";
 
     private static final Option<String> STRATEGY = Option.choice(
             "strategy",
@@ -53,102 +47,8 @@ public final class H2Provider implements BackendProvider {
         }
         String schema = uri.get(SCHEMA);
         return TableBackend.open(
-                new H2Dialect(new Url(uri, context.callTimeout()), schema.isEmpty() ? null : schema, LockTable.of(uri)),
+                new H2Dialect(
+                        new H2Url(uri, context.callTimeout()), schema.isEmpty() ? null : schema, LockTable.of(uri)),
                 context);
-    }
-
-    /** Connections of our own. */
-    static final class Url implements ConnectionSource {
-        private final String store;
-        private final String url;
-        private final StoreUri uri;
-        private final Properties properties = new Properties();
-
-        /** An open connection keeps other processes from a database in a file. */
-        private final Connector connector = new Connector(Duration.ZERO);
-
-        Url(StoreUri uri, Duration callTimeout) {
-            this.uri = uri;
-            store = uri.toString();
-            String form = "jdbc:h2:tcp://host/database?option=value;SETTING=value";
-            UriText checked = JdbcUrls.checked(uri, form);
-            if (!checked.names().isEmpty()) {
-                // H2 would take it for a part of the database's name.
-                throw new IllegalArgumentException(
-                        "the JDBC URL has an unknown option after the ?; H2's own settings and the login follow a semicolon: "
-                                + form);
-            }
-            url = SCHEME + checked.text().substring(SCHEME.length());
-            String upper = url.toUpperCase(Locale.ROOT);
-            if (upper.startsWith("JDBC:H2:MEM:")) {
-                throw new IllegalArgumentException(
-                        "an in-memory database is lost with its last connection: use a file or an H2"
-                                + " server, or for tests the in-memory store");
-            }
-            if (upper.replace(" ", "").contains(";AUTO_SERVER=TRUE")) {
-                // Killed, such a client takes the last half second of all with it.
-                throw new IllegalArgumentException(
-                        "AUTO_SERVER makes one client the server for the others, whose locks are lost when"
-                                + " it exits: start an H2 server, and use jdbc:h2:tcp://host/database");
-            }
-            if (upper.matches("(?s)JDBC:H2:(TCP|SSL):.*") && !upper.contains("NETWORK_TIMEOUT")) {
-                // H2 ignores setNetworkTimeout, so a dropped connection would keep its place in the pool for good.
-                properties.setProperty(
-                        "NETWORK_TIMEOUT", String.valueOf(Math.min(Integer.MAX_VALUE, 1000 + callTimeout.toMillis())));
-            }
-            uri.user().ifPresent(user -> once(upper, "USER", user));
-            uri.password().ifPresent(password -> once(upper, "PASSWORD", password));
-        }
-
-        private void once(String upper, String name, String value) {
-            if (upper.replace(" ", "").contains(";" + name + "=")
-                    && !(url + ";").contains(";" + name + "=" + value + ";")) {
-                throw new IllegalArgumentException(
-                        name.toLowerCase(Locale.ROOT) + " is given twice: in the URL and as an option");
-            }
-            properties.setProperty(name.toLowerCase(Locale.ROOT), value);
-        }
-
-        @Override
-        public String store() {
-            return store;
-        }
-
-        @Override
-        public boolean own() {
-            return true;
-        }
-
-        @Override
-        public Connection connect(long nanos) throws SQLException {
-            Driver driver = Drivers.find("org.h2.", SCHEME + ":", "H2", "com.h2database:h2");
-            Properties current = new Properties();
-            current.putAll(properties);
-            uri.currentSecret("password").ifPresent(password -> current.setProperty("password", password));
-            try {
-                return connector.connect(driver, url, current, nanos);
-            } catch (Refusal e) {
-                throw e;
-            } catch (SQLException e) {
-                throw failed(e);
-            }
-        }
-
-        /** The driver shows the URL, in which there may be a password. */
-        private static SQLException failed(SQLException e) {
-            return switch (e.getErrorCode()) {
-                case 28000 ->
-                    new Refusal(
-                            "the database does not accept this user with this password",
-                            "check the options user and password, or password-file",
-                            null);
-                case 90011, 90046, 90047, 90088, 90113, 90066 ->
-                    new Refusal(
-                            "the JDBC URL cannot be read, or has a setting that H2 does not know",
-                            "use the form jdbc:h2:tcp://host/database;SETTING=value, or jdbc:h2:/folder/database",
-                            null);
-                default -> e;
-            };
-        }
     }
 }

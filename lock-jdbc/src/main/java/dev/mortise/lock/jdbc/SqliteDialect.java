@@ -13,11 +13,8 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Properties;
-import java.util.Set;
 import java.util.TreeMap;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -53,12 +50,6 @@ final class SqliteDialect implements Dialect {
      * that start at once, and just come back, can keep each other from it for seconds. Afterwards we wait ourselves.
      */
     private static final int BUSY_TIMEOUT = 100;
-
-    /**
-     * Files of which a connection of this process has lost its log for good. SQLite shares what it knows of a log
-     * between the connections of a process, a new one would go on in the lost one.
-     */
-    private static final Set<String> LOST = ConcurrentHashMap.newKeySet();
 
     private final LockTable lockTable;
     private final String table;
@@ -152,7 +143,7 @@ final class SqliteDialect implements Dialect {
         // drops all locks that this process has on it.)
         for (int i = 0; i < 10; i++) {
             String before = file.identity();
-            if (before != null && LOST.contains(before)) {
+            if (before != null && SqliteSession.LOST.contains(before)) {
                 throw new Refusal(
                         "the -wal or -shm file was deleted while this program used it",
                         "restart this program: SQLite cannot reopen the file in this process",
@@ -174,7 +165,7 @@ final class SqliteDialect implements Dialect {
                 }
             } finally {
                 if (!kept) {
-                    close(connection);
+                    SqliteSession.close(connection);
                 }
             }
         }
@@ -285,130 +276,6 @@ final class SqliteDialect implements Dialect {
     private static @Nullable String one(Statement statement, String sql, int column) throws SQLException {
         try (ResultSet rows = statement.executeQuery(sql)) {
             return rows.next() ? rows.getString(column) : null;
-        }
-    }
-
-    private static void close(Connection connection) {
-        try {
-            connection.close();
-        } catch (SQLException e) {
-            // It is given up either way; nothing of value was left in it.
-            System.getLogger(SqliteDialect.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
-        }
-    }
-
-    /**
-     * The copy of SQLite that this process uses for a file. Each class loader with a driver of its own loads a copy of
-     * its own, and the system's file locks, which SQLite relies on, do not exclude within a process: with two copies, two
-     * clients both got the lock in 197 of 200 tries. The one place that all class loaders share is the system properties.
-     */
-    private static final class Copy {
-        private final String key;
-        private boolean left;
-
-        private Copy(String key) {
-            this.key = key;
-        }
-
-        static Copy enter(Driver driver, Path real) throws Refusal {
-            String key = "dev.mortise.lock.jdbc.sqlite:" + real;
-            String mine = driver.getClass().getName() + "@" + System.identityHashCode(driver.getClass());
-            Object now = System.getProperties().compute(key, (k, users) -> {
-                String[] words = users == null
-                        ? new String[] {mine, "0"}
-                        : users.toString().split(" ", 2);
-                return words[0].equals(mine) ? mine + " " + (Integer.parseInt(words[1]) + 1) : users;
-            });
-            if (!String.valueOf(now).startsWith(mine + " ")) {
-                throw new Refusal(
-                        "two class loaders of this JVM have loaded SQLite, and their locks do not exclude each other",
-                        "put sqlite-jdbc into a common parent class loader; an application that is unloaded"
-                                + " must close its client",
-                        null);
-            }
-            return new Copy(key);
-        }
-
-        /** Idempotent; for one thread. */
-        void leave() {
-            if (!left) {
-                left = true;
-                System.getProperties().computeIfPresent(key, (k, users) -> {
-                    String[] words = users.toString().split(" ", 2);
-                    int less = Integer.parseInt(words[1]) - 1;
-                    return less == 0 ? null : words[0] + " " + less;
-                });
-            }
-        }
-    }
-
-    private static final class SqliteSession implements Session {
-        private final Connection connection;
-        private final StoreFile file;
-        private final Path real;
-        private final String identity;
-        private final @Nullable String[] companions;
-        private final Copy copy;
-        private boolean companionsGone;
-
-        SqliteSession(
-                Connection connection,
-                StoreFile file,
-                Path real,
-                String identity,
-                @Nullable String[] companions,
-                Copy copy) {
-            this.copy = copy;
-            this.connection = connection;
-            this.file = file;
-            this.real = real;
-            this.identity = identity;
-            this.companions = companions;
-        }
-
-        @Override
-        public Connection connection() {
-            return connection;
-        }
-
-        @Override
-        public void limit(long nanos) {
-            // A statement in a file cannot be limited.
-        }
-
-        @Override
-        public void requireAlive() {
-            // There is no other side.
-        }
-
-        @Override
-        public void requireSameStore() throws SQLException {
-            if (!identity.equals(file.identity())) {
-                throw new Refusal(
-                        "the file was deleted, moved or replaced while it was in use",
-                        "leave " + file + " in its place; restore it, or stop all programs that use it first",
-                        null);
-            }
-            if (!Objects.equals(companions[0], StoreFile.identity(real + "-wal"))
-                    || !Objects.equals(companions[1], StoreFile.identity(real + "-shm"))) {
-                companionsGone = true;
-                LOST.add(identity);
-                throw new Refusal(
-                        "the -wal or -shm file was deleted, moved or replaced while it was in use",
-                        "leave them beside " + file + ": they are part of the database",
-                        null);
-            }
-        }
-
-        @Override
-        public void close() {
-            // The last connection copies its log into the file. A log that is no longer the file's would undo there
-            // what
-            // others have committed since; SQLite itself looks only whether the file has been moved. So it stays open.
-            if (!companionsGone) {
-                SqliteDialect.close(connection);
-                copy.leave();
-            }
         }
     }
 }

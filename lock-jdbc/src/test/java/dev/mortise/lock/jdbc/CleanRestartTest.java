@@ -74,7 +74,7 @@ class CleanRestartTest {
     @ValueSource(ints = {90067, 90098, 90135, 50000})
     void h2ShutdownErrorsAreTransient(int code) {
         StoreUri uri = StoreUri.parse("jdbc:h2:/never/opened", Map.of());
-        Dialect dialect = new H2Dialect(new H2Provider.Url(uri, Duration.ofSeconds(3)), null, LockTable.of(uri));
+        Dialect dialect = new H2Dialect(new H2Url(uri, Duration.ofSeconds(3)), null, LockTable.of(uri));
         SQLException error = new SQLException("shutting down", "HY000", code);
         assertThat(Failures.of(dialect, "acquire x", error, true).isTransient()).isTrue();
     }

@@ -92,7 +92,7 @@ final class H2Store extends TestStore {
 
     @Override
     Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping) {
-        H2Provider.Url own = new H2Provider.Url(uri(), callTimeout);
+        H2Url own = new H2Url(uri(), callTimeout);
         return new H2Dialect(source(own.store(), own::connect, wrapping), null, TABLE);
     }
 }
