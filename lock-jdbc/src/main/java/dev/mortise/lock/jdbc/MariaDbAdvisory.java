@@ -41,7 +41,7 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
     private static final String RELEASE = "EXECUTE mortise_release USING ?, ?";
 
     MariaDbAdvisory(ConnectionSource source, LockTable lockTable) {
-        super(source, null, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
+        super(source, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
     }
 
     @Override

@@ -13,8 +13,8 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** MySQL 8 and later: {@link MariaDbDialect} without RETURNING and SET STATEMENT. */
-class MySqlDialect extends MariaDbDialect {
+/** MySQL 8 and later. Unlike MariaDB, it has neither RETURNING nor SET STATEMENT. */
+class MySqlDialect extends InnoDbDialect {
     static final String MYSQL_DDL = "mysql.sql";
 
     private static final int TRANSACTION_IN_PROGRESS = 1568;

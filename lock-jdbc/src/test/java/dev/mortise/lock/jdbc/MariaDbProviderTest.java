@@ -96,7 +96,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                     .extracting(Option::name)
                     .containsExactlyInAnyOrder("strategy", "table", "create-table", "sessions", "user", "password");
         });
-        for (var guarantees : List.of(MariaDbDialect.GUARANTEES, MariaDbAdvisory.GUARANTEES)) {
+        for (var guarantees : List.of(InnoDbDialect.GUARANTEES, MariaDbAdvisory.GUARANTEES)) {
             assertThat(guarantees.exclusionSurvives())
                     .containsExactlyInAnyOrder(
                             StoreEvent.RELEASE_AND_EXPIRY,
@@ -107,7 +107,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                     .contains(StoreEvent.STORE_CLOCK_STEP)
                     .doesNotContain(StoreEvent.FAILOVER);
         }
-        assertThat(store.client().guarantees()).isSameAs(MariaDbDialect.GUARANTEES);
+        assertThat(store.client().guarantees()).isSameAs(InnoDbDialect.GUARANTEES);
         LockBackend usual = store.opened(open(server.url(store.database), Map.of("user", "test")));
         assertThat(usual.guarantees()).isSameAs(MariaDbAdvisory.GUARANTEES);
         assertThatThrownBy(() -> open("jdbc:mariadb://no.such.host/db", Map.of("strategy", "queue")))
@@ -235,7 +235,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                         .contains(StoreEvent.CLIENT_CRASH);
                 granted(client, claim("n" + client.guarantees().longestLease()));
             }
-            assertThat(before.guarantees()).isSameAs(MariaDbDialect.GUARANTEES);
+            assertThat(before.guarantees()).isSameAs(InnoDbDialect.GUARANTEES);
         } finally {
             server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1", "SET GLOBAL sync_binlog = 1");
         }
