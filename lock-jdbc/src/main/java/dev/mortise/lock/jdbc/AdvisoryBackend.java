@@ -32,9 +32,6 @@ import java.util.Set;
  */
 final class AdvisoryBackend implements LockBackend, ServerVersions {
 
-    /** For claims without a key: two for acquires, one for renewals, one for releases and lookups. */
-    static final int ROW_SESSIONS = 4;
-
     private final AdvisoryDialect dialect;
     private final BackendContext context;
     private final AdvisorySessions sessions;
@@ -47,7 +44,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
         this.dialect = dialect;
         this.context = context;
         sessions = new AdvisorySessions(dialect, context, this::onSweep);
-        rows = new TableBackend(dialect, context, sessions, ROW_SESSIONS);
+        rows = new TableBackend(dialect, context, sessions, ServerOptions.ROW_SESSIONS);
         claims = new Claims(sessions, limit);
         renewal = new AdvisoryRenewalBatch(dialect, context, sessions, claims, rows);
         release = new AdvisoryRelease(dialect, sessions, claims, rows);

@@ -1,6 +1,9 @@
 package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.H2Url.SCHEME;
+import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ServerOptions.TABLE_STRATEGY;
+import static dev.mortise.lock.jdbc.ServerOptions.USER;
 
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -14,18 +17,8 @@ import java.util.Map;
 /** Opens locks in an H2 database: {@code jdbc:h2:tcp://host/database}. Found by its scheme; not for users. */
 public final class H2Provider implements BackendProvider {
 
-    private static final Option<String> STRATEGY = Option.choice(
-            "strategy",
-            StoredLayout.TABLE,
-            List.of(StoredLayout.TABLE),
-            "How locks are stored: table (a row that expires by the database's clock).");
-
     private static final Option<String> SCHEMA = Option.text(
             "schema", "", "The schema of the table, if not PUBLIC; the same for all clients that share locks.");
-
-    private static final Option<String> USER = Option.text("user", "", "Database user name.");
-
-    private static final Option<String> PASSWORD = Option.secret("password", "Database password.");
 
     /** For {@link java.util.ServiceLoader}. */
     public H2Provider() {}
@@ -37,14 +30,12 @@ public final class H2Provider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, USER, PASSWORD);
+        return List.of(TABLE_STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, USER, PASSWORD);
     }
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        if (!uri.scheme().equals(SCHEME)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + SCHEME);
-        }
+        ServerOptions.requireScheme(uri, SCHEME);
         String schema = uri.get(SCHEMA);
         return TableBackend.open(
                 new H2Dialect(

@@ -70,16 +70,7 @@ final class H2Statements implements LockStatements {
 
     @Override
     public Query renew(List<Grant> grants) {
-        Object[] names = new Object[grants.size()];
-        Object[] owners = new Object[grants.size()];
-        Object[] tokens = new Object[grants.size()];
-        for (int i = 0; i < names.length; i++) {
-            Grant grant = grants.get(i);
-            names[i] = StoredLayout.encode(grant.name());
-            owners[i] = grant.owner();
-            tokens[i] = grant.token();
-        }
-        return new Query(renew, List.of(names, owners, tokens));
+        return new Query(renew, LockStatements.renewalArrays(grants));
     }
 
     /** A row that somebody keeps locked makes the whole statement fail. */

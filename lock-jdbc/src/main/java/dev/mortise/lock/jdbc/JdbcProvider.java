@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.ServerOptions.TABLE_STRATEGY;
+
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -13,12 +15,6 @@ import java.util.Map;
 public final class JdbcProvider implements BackendProvider {
     private static final String SQLITE = "jdbc:sqlite";
 
-    private static final Option<String> STRATEGY = Option.choice(
-            "strategy",
-            StoredLayout.TABLE,
-            List.of(StoredLayout.TABLE),
-            "How locks are stored: table (a row that expires by the database's clock).");
-
     /** For {@link java.util.ServiceLoader}. */
     public JdbcProvider() {}
 
@@ -29,20 +25,18 @@ public final class JdbcProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE);
+        return List.of(TABLE_STRATEGY, LockTable.NAME, LockTable.CREATE);
     }
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        if (!uri.scheme().equals(SQLITE)) {
-            throw new IllegalArgumentException("scheme " + uri.scheme() + " is not supported; expected " + SQLITE);
-        }
+        ServerOptions.requireScheme(uri, SQLITE);
         if (uri.user().isPresent() || uri.password().isPresent()) {
             // Without their values: one of them is a secret.
             throw new IllegalArgumentException("user and password do not apply to " + SQLITE
                     + ": remove them; write permission on the file controls access");
         }
-        String strategy = uri.get(STRATEGY);
+        String strategy = uri.get(TABLE_STRATEGY);
         if (!strategy.equals(StoredLayout.TABLE)) {
             throw new IllegalArgumentException("strategy " + strategy + " is not supported by " + SQLITE);
         }

@@ -83,4 +83,18 @@ interface LockStatements {
 
     /** How many claims one statement may renew: a power of two. */
     int largestBatch();
+
+    /** The names, owners and tokens of the grants as three arrays, for a renewal that unnests them. */
+    static List<?> renewalArrays(List<Grant> grants) {
+        String[] names = new String[grants.size()];
+        String[] owners = new String[grants.size()];
+        Long[] tokens = new Long[grants.size()];
+        for (int i = 0; i < names.length; i++) {
+            Grant grant = grants.get(i);
+            names[i] = StoredLayout.encode(grant.name());
+            owners[i] = grant.owner();
+            tokens[i] = grant.token();
+        }
+        return List.of(names, owners, tokens);
+    }
 }

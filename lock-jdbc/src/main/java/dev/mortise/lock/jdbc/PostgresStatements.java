@@ -126,16 +126,7 @@ final class PostgresStatements implements LockStatements {
 
     @Override
     public Query renew(List<Grant> grants) {
-        String[] names = new String[grants.size()];
-        String[] owners = new String[grants.size()];
-        Long[] tokens = new Long[grants.size()];
-        for (int i = 0; i < names.length; i++) {
-            Grant grant = grants.get(i);
-            names[i] = StoredLayout.encode(grant.name());
-            owners[i] = grant.owner();
-            tokens[i] = grant.token();
-        }
-        return new Query(renew, List.of(names, owners, tokens));
+        return new Query(renew, LockStatements.renewalArrays(grants));
     }
 
     @Override
