@@ -1,8 +1,8 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.jdbc.AdvisoryDialect.Kept;
-import dev.mortise.lock.jdbc.AdvisoryDialect.Taken;
+import dev.mortise.lock.jdbc.AdvisoryDialect.RenewalResult;
+import dev.mortise.lock.jdbc.AdvisoryDialect.TakeResult;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -115,8 +115,8 @@ final class AdvisoryAcquisition {
     private Attempt run(ClaimState state) throws InterruptedException {
         if (state.isGranted()) {
             Grant had = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
-            Kept kept = renewal.renew(state, key, had, sessions.callEnd());
-            if (kept.lease() == Kept.UNKNOWN) {
+            RenewalResult kept = renewal.renew(state, key, had, sessions.callEnd());
+            if (kept.lease() == RenewalResult.UNKNOWN) {
                 throw Failures.timeout(dialect.store(), tried, "the lock's row cannot be renewed now", "retry", true);
             }
             if (kept.lease() > 0) {
@@ -175,7 +175,7 @@ final class AdvisoryAcquisition {
         sessions.limit(session, end);
         // Before the send: the lease counts from the request that started it.
         long since = context.nanoTime();
-        Taken taken = dialect.take(session.db(), key, name, claim.owner(), lease);
+        TakeResult taken = dialect.take(session.db(), key, name, claim.owner(), lease);
         if (taken.token() != null) {
             return granted(state, session, taken.token(), since);
         }

@@ -44,7 +44,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
         this.dialect = dialect;
         this.context = context;
         sessions = new AdvisorySessions(dialect, context, this::onSweep);
-        rows = new TableBackend(dialect, context, sessions, ServerOptions.ROW_SESSIONS);
+        rows = new TableBackend(dialect, context, sessions, ProviderOptions.ROW_SESSIONS);
         claims = new Claims(sessions, limit);
         renewal = new AdvisoryRenewalBatch(dialect, context, sessions, claims, rows);
         release = new AdvisoryRelease(dialect, sessions, claims, rows);

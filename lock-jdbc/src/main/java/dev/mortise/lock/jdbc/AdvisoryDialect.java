@@ -28,28 +28,28 @@ interface AdvisoryDialect extends Dialect {
      * the role or the database has it. Committed before anything is locked, because a setting goes with the statement
      * that fails, and the key stays.
      */
-    void settle(Connected db, long leaseMillis) throws SQLException;
+    void settle(PreparedConnection db, long leaseMillis) throws SQLException;
 
     /**
      * Takes the key if nobody has it, without waiting, and only then tries {@link #acquireWithKey}: judged by what is in
      * the row after the key was had, and committed.
      */
-    Taken take(Connected db, Object key, String name, String owner, long leaseMillis) throws SQLException;
+    TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis) throws SQLException;
 
     /** Whether the session now has the key, and the token if it has the row as well. */
-    record Taken(boolean had, @Nullable Long token) {}
+    record TakeResult(boolean had, @Nullable Long token) {}
 
     /**
      * {@link StatementTexts#acquire} for a session that has the key. It waits for the row if somebody is about to change it, as who gave
      * the key up a moment before the commit of his release.
      */
-    String acquireWithKey(Connected db);
+    String acquireWithKey(PreparedConnection db);
 
     /** Takes the key if nobody has it, without waiting. */
-    boolean tryLock(Connected db, Object key) throws SQLException;
+    boolean tryLock(PreparedConnection db, Object key) throws SQLException;
 
     /** Waits in the server's queue. Returns false only if the session certainly does not have the key. */
-    boolean await(Connected db, Object key, long millis) throws SQLException;
+    boolean await(PreparedConnection db, Object key, long millis) throws SQLException;
 
     /** The shortest wait that the server can do, and that is worth a request. */
     default Duration shortestWait() {
@@ -57,33 +57,33 @@ interface AdvisoryDialect extends Dialect {
     }
 
     /** Gives the key up. False if the session did not have it. */
-    boolean unlock(Connected db, Object key) throws SQLException;
+    boolean unlock(PreparedConnection db, Object key) throws SQLException;
 
     /** {@link StatementTexts#release}, and then {@link #unlock}. */
-    Released release(Connected db, Object key, String name, String owner) throws SQLException;
+    ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException;
 
     /** Whether the claim was live, and whether the session had the key, and has nothing now. */
-    record Released(boolean live, boolean unlocked) {}
+    record ReleaseResult(boolean live, boolean unlocked) {}
 
     /**
      * {@link LockStatements#renew} for one grant over the session that took the key, and whether it has it still.
      *
      * @return the lease in milliseconds: empty if nothing is known of the claim, 0 if it has ended
      */
-    Kept renew(Connected db, Object key, Grant grant) throws SQLException;
+    RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException;
 
     /** Renews one row without regard to the key. Returns what {@link Kept#lease} would. */
-    default long renewRow(Connected db, Grant grant) throws SQLException {
+    default long renewRow(PreparedConnection db, Grant grant) throws SQLException {
         List<Long> leases = statements().renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
         if (!leases.isEmpty()) {
             return leases.get(0);
         }
         Query whether = statements().ended(List.of(grant));
-        return whether != null && !db.query(whether, row -> true).isEmpty() ? 0 : Kept.UNKNOWN;
+        return whether != null && !db.query(whether, row -> true).isEmpty() ? 0 : RenewalResult.UNKNOWN;
     }
 
     /** A lease in milliseconds, 0 if the claim has ended, or less if nothing is known; and whether the key is there. */
-    record Kept(long lease, boolean had) {
+    record RenewalResult(long lease, boolean had) {
         static final long UNKNOWN = -1;
     }
 

@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.jdbc.AdvisoryDialect.Released;
+import dev.mortise.lock.jdbc.AdvisoryDialect.ReleaseResult;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
@@ -114,7 +114,7 @@ final class AdvisoryRelease {
                 sessions.requireOpen("release " + name);
                 state.uses(session);
                 sessions.limit(session, end);
-                Released released = dialect.release(session.db(), dialect.key(name), name, claim.owner());
+                ReleaseResult released = dialect.release(session.db(), dialect.key(name), name, claim.owner());
                 if (released.unlocked()) {
                     sessions.giveBack(state, session);
                 } else {

@@ -2,7 +2,7 @@ package dev.mortise.lock.jdbc;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.jdbc.AdvisoryDialect.Kept;
+import dev.mortise.lock.jdbc.AdvisoryDialect.RenewalResult;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
@@ -132,12 +132,12 @@ final class AdvisoryRenewalBatch {
         return rows.renew(List.of(grant));
     }
 
-    private Kept renewRow(AdvisorySession session, Grant grant) throws SQLException {
-        return new Kept(dialect.renewRow(session.db(), grant), false);
+    private RenewalResult renewRow(AdvisorySession session, Grant grant) throws SQLException {
+        return new RenewalResult(dialect.renewRow(session.db(), grant), false);
     }
 
     /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */
-    Kept renew(ClaimState state, Object key, Grant grant, Deadline end) {
+    RenewalResult renew(ClaimState state, Object key, Grant grant, Deadline end) {
         String tried = "renew " + StoredLayout.encode(grant.name());
         long lease = Math.max(1, grant.lease().toMillis());
         SQLException last = null;
@@ -147,7 +147,7 @@ final class AdvisoryRenewalBatch {
             AdvisorySession session = state.session();
             boolean own = session != null;
             boolean known = false;
-            Kept kept = new Kept(Kept.UNKNOWN, false);
+            RenewalResult kept = new RenewalResult(RenewalResult.UNKNOWN, false);
             try {
                 sessions.requireOpen(tried);
                 if (session == null) {
@@ -157,7 +157,7 @@ final class AdvisoryRenewalBatch {
                 sessions.limit(session, end);
                 long since = context.nanoTime();
                 kept = own ? dialect.renew(session.db(), key, grant) : renewRow(session, grant);
-                known = kept.lease() != Kept.UNKNOWN;
+                known = kept.lease() != RenewalResult.UNKNOWN;
                 if (kept.lease() > 0) {
                     state.confirmed(since, kept.lease(), dialect.guarantees());
                 }
@@ -195,6 +195,6 @@ final class AdvisoryRenewalBatch {
         if (last != null) {
             throw Failures.of(dialect, tried, last, true);
         }
-        return new Kept(Kept.UNKNOWN, false);
+        return new RenewalResult(RenewalResult.UNKNOWN, false);
     }
 }

@@ -7,17 +7,17 @@ import java.util.concurrent.TimeUnit;
 final class AdvisorySession {
     private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
 
-    private final Connected db;
+    private final PreparedConnection db;
 
     /** The idle time after which the server ends the session, in milliseconds. */
     private long lease;
 
-    AdvisorySession(Connected db, long lease) {
+    AdvisorySession(PreparedConnection db, long lease) {
         this.db = db;
         this.lease = lease;
     }
 
-    Connected db() {
+    PreparedConnection db() {
         return db;
     }
 

@@ -32,7 +32,7 @@ final class AdvisorySessions implements SessionSource {
     /** A session that was not used for longer is tried before it is used. */
     private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
 
-    private final Map<Connected, AdvisorySession> all = new ConcurrentHashMap<>();
+    private final Map<PreparedConnection, AdvisorySession> all = new ConcurrentHashMap<>();
 
     /** Those with no key that nobody uses, the latest used first. */
     private final Deque<AdvisorySession> idle = new ConcurrentLinkedDeque<>();
@@ -58,12 +58,12 @@ final class AdvisorySessions implements SessionSource {
     }
 
     @Override
-    public Connected borrow(long nanos) throws SQLException {
+    public PreparedConnection borrow(long nanos) throws SQLException {
         return borrow(0, Deadline.after(nanos)).db();
     }
 
     @Override
-    public void giveBack(Connected db, boolean healthy) {
+    public void giveBack(PreparedConnection db, boolean healthy) {
         AdvisorySession session = all.get(db);
         if (healthy && session != null) {
             giveBack(session);
@@ -103,7 +103,8 @@ final class AdvisorySessions implements SessionSource {
             }
         }
         long settled = lease > 0 ? lease : ROW_SESSION_MILLIS;
-        AdvisorySession session = new AdvisorySession(new Connected(dialect.open(again, limited(end))), settled);
+        AdvisorySession session =
+                new AdvisorySession(new PreparedConnection(dialect.open(again, limited(end))), settled);
         all.put(session.db(), session);
         boolean kept = false;
         try {

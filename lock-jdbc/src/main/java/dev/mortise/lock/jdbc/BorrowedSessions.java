@@ -12,14 +12,14 @@ final class BorrowedSessions implements SessionSource {
     }
 
     @Override
-    public Connected borrow(long nanos) throws SQLException {
-        Connected db = new Connected(factory.open(again, nanos));
+    public PreparedConnection borrow(long nanos) throws SQLException {
+        PreparedConnection db = new PreparedConnection(factory.open(again, nanos));
         again = true;
         return db;
     }
 
     @Override
-    public void giveBack(Connected db, boolean healthy) {
+    public void giveBack(PreparedConnection db, boolean healthy) {
         db.close();
     }
 }

@@ -1,9 +1,9 @@
 package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.H2Url.SCHEME;
-import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ServerOptions.TABLE_STRATEGY;
-import static dev.mortise.lock.jdbc.ServerOptions.USER;
+import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ProviderOptions.TABLE_STRATEGY;
+import static dev.mortise.lock.jdbc.ProviderOptions.USER;
 
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -35,7 +35,7 @@ public final class H2Provider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        ServerOptions.requireScheme(uri, SCHEME);
+        ProviderOptions.requireScheme(uri, SCHEME);
         String schema = uri.get(SCHEMA);
         return TableBackend.open(
                 new H2Dialect(

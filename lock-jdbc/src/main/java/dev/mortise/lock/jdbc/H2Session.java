@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /** A session of H2, whose calls run on threads that are never interrupted. */
-final class H2Session extends PlainSession {
+final class H2Session extends ServerSession {
     /**
      * H2 runs in the calling thread; and where the database is a file of this process, an interrupt of a thread that reads
      * or writes would close it for all. These are never interrupted. They end a second after their last use.

@@ -38,7 +38,7 @@ abstract class InnoDbDialect extends ServerDialect {
     /** The database of the table; null for the one that the first connection has. Always the same from then on. */
     private volatile @Nullable String database;
 
-    private volatile @Nullable MariaDbSql texts;
+    private volatile @Nullable MariaDbStatements texts;
     private final AbandonedSessions abandoned = new AbandonedSessions();
 
     /** The strategy {@code table}. */
@@ -68,7 +68,7 @@ abstract class InnoDbDialect extends ServerDialect {
         return Objects.requireNonNull(database, "not open");
     }
 
-    final MariaDbSql texts() {
+    final MariaDbStatements texts() {
         return Objects.requireNonNull(texts, "not open");
     }
 
@@ -79,7 +79,7 @@ abstract class InnoDbDialect extends ServerDialect {
 
     /** The table's name, which includes its database once that is known. */
     final String tableInMessages() {
-        MariaDbSql sql = texts;
+        MariaDbStatements sql = texts;
         return sql == null ? lockTable.name() : sql.table;
     }
 
@@ -96,7 +96,7 @@ abstract class InnoDbDialect extends ServerDialect {
     }
 
     private void requireReadsOnPrimary(Connection connection, @Nullable String primary, long end) throws SQLException {
-        String sql = MariaDbSql.onPrimary("SELECT @@server_id AS id");
+        String sql = MariaDbStatements.onPrimary("SELECT @@server_id AS id");
         try (Statement statement = connection.createStatement();
                 ResultSet row = query(statement, source.own() ? sql : limited(sql, millis(end)))) {
             if (row.next() && primary != null && !primary.equals(row.getString(1))) {
@@ -140,10 +140,10 @@ abstract class InnoDbDialect extends ServerDialect {
                 throw new Refusal("no database is selected", "specify the database for the lock table", null);
             }
             database = found;
-            texts = new MariaDbSql(
+            texts = new MariaDbStatements(
                     found, lockTable.name(), strategy(), product().equals("MySQL"));
         }
-        MariaDbSql sql = texts();
+        MariaDbStatements sql = texts();
         if (!usable(connection, end)) {
             if (again) {
                 throw new Refusal(
@@ -226,7 +226,7 @@ abstract class InnoDbDialect extends ServerDialect {
         }
     }
 
-    private void create(Connection connection, MariaDbSql sql, long end) throws SQLException {
+    private void create(Connection connection, MariaDbStatements sql, long end) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             statement.execute(limited(lockTable.ddl(ddl(), sql.table), millis(end)));
         } catch (SQLException e) {
@@ -250,7 +250,7 @@ abstract class InnoDbDialect extends ServerDialect {
     }
 
     /** What the sessions of MariaDB and MySQL share. */
-    abstract class InnoDbSession extends PlainSession {
+    abstract class InnoDbSession extends ServerSession {
         private final @Nullable Long id;
 
         InnoDbSession(Connection connection) {

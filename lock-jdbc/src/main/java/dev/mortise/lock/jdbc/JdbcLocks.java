@@ -120,8 +120,8 @@ public final class JdbcLocks {
                     "only a database has rows to prune; " + given.scheme() + " needs no pruning");
         }
         Map<String, String> all = withoutCreating(given.options());
-        all.remove(ServerOptions.SESSIONS.name());
-        all.put(ServerOptions.STRATEGY.name(), StoredLayout.TABLE);
+        all.remove(ProviderOptions.SESSIONS.name());
+        all.put(ProviderOptions.STRATEGY.name(), StoredLayout.TABLE);
         given.user().ifPresent(user -> all.put("user", user));
         given.password().ifPresent(password -> all.put("password", password));
         BackendContext context = BackendContext.of(System::nanoTime, given.get(ClientOptions.CALL_TIMEOUT));

@@ -1,6 +1,6 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ServerOptions.TABLE_STRATEGY;
+import static dev.mortise.lock.jdbc.ProviderOptions.TABLE_STRATEGY;
 
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -30,7 +30,7 @@ public final class JdbcProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        ServerOptions.requireScheme(uri, SQLITE);
+        ProviderOptions.requireScheme(uri, SQLITE);
         if (uri.user().isPresent() || uri.password().isPresent()) {
             // Without their values: one of them is a secret.
             throw new IllegalArgumentException("user and password do not apply to " + SQLITE

@@ -21,15 +21,15 @@ final class Loans {
     private static final long LOAN_MILLIS = 100;
 
     private final ScheduledExecutorService timer;
-    private final Set<Connected> running = new HashSet<>();
-    private final Deque<Connected> idle = new ArrayDeque<>();
+    private final Set<PreparedConnection> running = new HashSet<>();
+    private final Deque<PreparedConnection> idle = new ArrayDeque<>();
 
     Loans(ScheduledExecutorService timer) {
         this.timer = timer;
     }
 
     /** Starts the loan of a connection that was just borrowed, and is in use. */
-    synchronized void begin(Connected db) {
+    synchronized void begin(PreparedConnection db) {
         try {
             Future<?> unused = timer.schedule(() -> end(db), LOAN_MILLIS, TimeUnit.MILLISECONDS);
             running.add(db);
@@ -38,12 +38,12 @@ final class Loans {
         }
     }
 
-    synchronized @Nullable Connected take() {
+    synchronized @Nullable PreparedConnection take() {
         return idle.poll();
     }
 
     /** Keeps a healthy connection for the next call. Returns false if its loan has ended. */
-    synchronized boolean keep(Connected db) {
+    synchronized boolean keep(PreparedConnection db) {
         if (running.contains(db)) {
             idle.push(db);
             return true;
@@ -53,14 +53,14 @@ final class Loans {
 
     /** Ends all loans, and returns the idle connections to the pool. */
     void endAll() {
-        List<Connected> all;
+        List<PreparedConnection> all;
         synchronized (this) {
             all = List.copyOf(running);
         }
         all.forEach(this::end);
     }
 
-    private void end(Connected db) {
+    private void end(PreparedConnection db) {
         boolean wasIdle;
         synchronized (this) {
             running.remove(db);

@@ -32,7 +32,7 @@ interface LockStatements {
     }
 
     /** Runs a variant of {@link StatementTexts#acquire}, and returns the token if the owner has the row. */
-    default @Nullable Long acquire(Connected db, String sql, String name, String owner, long lease)
+    default @Nullable Long acquire(PreparedConnection db, String sql, String name, String owner, long lease)
             throws SQLException {
         // Tokens are positive: 0 stands for NULL.
         List<Long> tokens = db.change(sql, r -> r.getLong(1), acquireParameters(name, owner, lease));
@@ -40,24 +40,26 @@ interface LockStatements {
     }
 
     /** {@link StatementTexts#adopt}; the token if the heir has the row. */
-    default @Nullable Long adopt(Connected db, String name, Grant held, String heir, long lease) throws SQLException {
+    default @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long lease)
+            throws SQLException {
         List<Long> tokens =
                 db.change(texts().adopt(), r -> r.getLong(1), name, held.owner(), held.token(), heir, lease);
         return tokens.isEmpty() ? null : tokens.get(0);
     }
 
     /** {@link StatementTexts#clamp}. */
-    default void clamp(Connected db, String name, String owner) throws SQLException {
+    default void clamp(PreparedConnection db, String name, String owner) throws SQLException {
         db.change(texts().clamp(), r -> true, name, owner);
     }
 
     /** Runs {@link #renew(List)}. */
-    default <T> List<T> renew(Connected db, List<Grant> grants, Connected.Reader<T> reader) throws SQLException {
+    default <T> List<T> renew(PreparedConnection db, List<Grant> grants, PreparedConnection.Reader<T> reader)
+            throws SQLException {
         return db.query(renew(grants), reader);
     }
 
     /** {@link StatementTexts#release}; true if the claim was live. */
-    default boolean release(Connected db, String name, String owner) throws SQLException {
+    default boolean release(PreparedConnection db, String name, String owner) throws SQLException {
         return db.change(texts().release(), r -> r.getInt(1) == 1, name, owner).contains(true);
     }
 

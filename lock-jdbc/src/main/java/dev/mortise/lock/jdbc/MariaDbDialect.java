@@ -58,7 +58,7 @@ class MariaDbDialect extends InnoDbDialect {
     }
 
     @Override
-    PlainSession session(Connection connection) {
+    ServerSession session(Connection connection) {
         return new MariaDbSession(connection);
     }
 

@@ -45,7 +45,7 @@ class MariaDbErrors implements SqlErrors {
         return e.getErrorCode() == 1290 || e.getErrorCode() == 1836 || isRefusedAsReadOnly(e);
     }
 
-    /** The overflow by which {@link MariaDbSql} fails a statement. */
+    /** The overflow by which {@link MariaDbStatements} fails a statement. */
     private static boolean isRefusedAsReadOnly(SQLException e) {
         return e.getErrorCode() == 1690 && String.valueOf(e.getMessage()).contains("read_only");
     }

@@ -1,9 +1,9 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
-import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
-import static dev.mortise.lock.jdbc.ServerOptions.USER;
+import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ProviderOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ProviderOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ProviderOptions.USER;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
@@ -24,7 +24,7 @@ public final class MariaDbProvider implements BackendProvider {
 
     @Override
     public Map<String, Guarantees> schemes() {
-        return Map.of(SCHEME, MariaDbAdvisory.GUARANTEES);
+        return Map.of(SCHEME, MariaDbAdvisoryDialect.GUARANTEES);
     }
 
     @Override
@@ -39,12 +39,12 @@ public final class MariaDbProvider implements BackendProvider {
 
     /** The scheme selects the driver, and the server selects the dialect. */
     static LockBackend open(StoreUri uri, BackendContext context, String scheme) {
-        boolean advisory = ServerOptions.isAdvisory(uri, scheme);
+        boolean advisory = ProviderOptions.isAdvisory(uri, scheme);
         boolean mysql = !scheme.equals(SCHEME);
         try {
             return open(uri, context, advisory, mysql);
         } catch (LockStoreException e) {
-            if (e.getCause() instanceof ServerDialect.OtherProduct) {
+            if (e.getCause() instanceof ServerDialect.WrongProduct) {
                 return open(uri, context, advisory, !mysql);
             }
             throw e;
@@ -55,7 +55,8 @@ public final class MariaDbProvider implements BackendProvider {
         LockTable table = LockTable.of(uri);
         MariaDbUrl url = new MariaDbUrl(uri, context.callTimeout(), advisory);
         if (advisory) {
-            AdvisoryDialect dialect = mysql ? new MySqlAdvisory(url, table) : new MariaDbAdvisory(url, table);
+            AdvisoryDialect dialect =
+                    mysql ? new MySqlAdvisoryDialect(url, table) : new MariaDbAdvisoryDialect(url, table);
             return AdvisoryBackend.open(dialect, context, uri.get(SESSIONS));
         }
         return TableBackend.open(

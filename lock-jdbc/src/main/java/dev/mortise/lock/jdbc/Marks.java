@@ -104,7 +104,7 @@ record Marks(String raise, String read, String insert, String confirm) {
     }
 
     /** Returns false if another client has created the row. */
-    private boolean insert(Connected db, boolean mayCollide, String name, long value, String owner)
+    private boolean insert(PreparedConnection db, boolean mayCollide, String name, long value, String owner)
             throws SQLException {
         try {
             return db.update(insert, name, value, owner) == 1;

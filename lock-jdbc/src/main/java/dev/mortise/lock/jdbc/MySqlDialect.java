@@ -45,7 +45,7 @@ class MySqlDialect extends InnoDbDialect {
             "SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
                     + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)";
 
-    private volatile @Nullable MySqlSql sql;
+    private volatile @Nullable MySqlStatements sql;
 
     /** The strategy {@code table}. */
     MySqlDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
@@ -120,7 +120,7 @@ class MySqlDialect extends InnoDbDialect {
     }
 
     @Override
-    final PlainSession session(Connection connection) {
+    final ServerSession session(Connection connection) {
         return new MySqlSession(connection);
     }
 
@@ -158,10 +158,10 @@ class MySqlDialect extends InnoDbDialect {
     }
 
     @Override
-    public final MySqlSql statements() {
-        MySqlSql known = sql;
+    public final MySqlStatements statements() {
+        MySqlStatements known = sql;
         if (known == null) {
-            known = new MySqlSql(texts(), strategy());
+            known = new MySqlStatements(texts(), strategy());
             sql = known;
         }
         return known;

@@ -1,9 +1,9 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
-import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
-import static dev.mortise.lock.jdbc.ServerOptions.USER;
+import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ProviderOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ProviderOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ProviderOptions.USER;
 
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -23,7 +23,7 @@ public final class MySqlProvider implements BackendProvider {
 
     @Override
     public Map<String, Guarantees> schemes() {
-        return Map.of(SCHEME, MariaDbAdvisory.GUARANTEES);
+        return Map.of(SCHEME, MariaDbAdvisoryDialect.GUARANTEES);
     }
 
     @Override

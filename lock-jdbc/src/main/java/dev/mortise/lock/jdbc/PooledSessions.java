@@ -54,7 +54,7 @@ final class PooledSessions implements SessionSource {
 
     /** The first call, which opens the backend, must finish before others begin. */
     @Override
-    public Connected borrow(long nanos) throws SQLException {
+    public PreparedConnection borrow(long nanos) throws SQLException {
         HikariDataSource known = pool;
         if (known == null) {
             first.set(factory.open(false, nanos).connection());
@@ -62,7 +62,7 @@ final class PooledSessions implements SessionSource {
             // Loading the pool's classes is not the server's delay.
             return borrow(Math.max(nanos, TimeUnit.SECONDS.toNanos(3)));
         }
-        Connected recent = loans.take();
+        PreparedConnection recent = loans.take();
         if (recent != null) {
             return recent;
         }
@@ -74,7 +74,7 @@ final class PooledSessions implements SessionSource {
                     return known.getConnection();
                 },
                 nanos);
-        Connected db = new Connected(toSession.apply(connection));
+        PreparedConnection db = new PreparedConnection(toSession.apply(connection));
         loans.begin(db);
         return db;
     }
@@ -82,7 +82,7 @@ final class PooledSessions implements SessionSource {
     private HikariConfig config() {
         long millis = Math.min(callTimeout.toMillis(), LONGEST_IDLE.toMillis());
         HikariConfig config = new HikariConfig();
-        config.setDataSource(new Factory());
+        config.setDataSource(new PoolDataSource());
         // Not used to connect. It makes HikariCP apply network timeouts synchronously, which Connector/J needs.
         config.setJdbcUrl("jdbc:mysql:");
         config.setPoolName("mortise-jdbc-pool");
@@ -102,7 +102,7 @@ final class PooledSessions implements SessionSource {
      * After a failed attempt HikariCP would back off for up to five seconds, and report the cause only as a timeout. This
      * reports it to the waiting callers at once, and retries for the next one.
      */
-    private final class Factory extends ConnectionFactory {
+    private final class PoolDataSource extends MinimalDataSource {
         @Override
         public Connection getConnection() throws SQLException {
             Connection opened = first.getAndSet(null);
@@ -131,7 +131,7 @@ final class PooledSessions implements SessionSource {
     }
 
     @Override
-    public void giveBack(Connected db, boolean healthy) {
+    public void giveBack(PreparedConnection db, boolean healthy) {
         if (!healthy) {
             // This closes it. Returning it as well would make HikariCP reset a connection that it no longer has.
             Objects.requireNonNull(pool).evictConnection(db.session.connection());

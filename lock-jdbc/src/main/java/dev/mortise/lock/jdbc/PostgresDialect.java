@@ -91,7 +91,7 @@ class PostgresDialect extends ServerDialect {
     }
 
     @Override
-    PlainSession session(Connection connection) {
+    ServerSession session(Connection connection) {
         return new PostgresSession(connection, source, errors(), isolate);
     }
 

@@ -8,7 +8,7 @@ import java.util.concurrent.TimeUnit;
 
 /** PostgreSQL's errors, by SQLSTATE. */
 final class PostgresErrors implements SqlErrors {
-    /** How {@link Connected} reports a cancelled wait for the standby. */
+    /** How {@link PreparedConnection} reports a cancelled wait for the standby. */
     private static final String WARNING = "01000";
 
     private final String table;

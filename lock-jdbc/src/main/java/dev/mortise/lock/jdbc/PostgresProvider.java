@@ -1,9 +1,9 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ServerOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ServerOptions.SESSIONS;
-import static dev.mortise.lock.jdbc.ServerOptions.STRATEGY;
-import static dev.mortise.lock.jdbc.ServerOptions.USER;
+import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.ProviderOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.ProviderOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.ProviderOptions.USER;
 
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -26,7 +26,7 @@ public final class PostgresProvider implements BackendProvider {
 
     @Override
     public Map<String, Guarantees> schemes() {
-        return Map.of(SCHEME, PostgresAdvisory.GUARANTEES);
+        return Map.of(SCHEME, PostgresAdvisoryDialect.GUARANTEES);
     }
 
     @Override
@@ -36,12 +36,12 @@ public final class PostgresProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        boolean advisory = ServerOptions.isAdvisory(uri, SCHEME);
+        boolean advisory = ProviderOptions.isAdvisory(uri, SCHEME);
         LockTable table = LockTable.of(uri);
         PostgresUrl url = new PostgresUrl(uri, context.callTimeout());
         return advisory
                 ? AdvisoryBackend.open(
-                        new PostgresAdvisory(url, uri.get(SCHEMA), table, context.callTimeout()),
+                        new PostgresAdvisoryDialect(url, uri.get(SCHEMA), table, context.callTimeout()),
                         context,
                         uri.get(SESSIONS))
                 : TableBackend.open(new PostgresDialect(url, uri.get(SCHEMA), table), context);

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * <p>It cancels every request that it gives up. A commit that waits for a standby ignores both {@code statement_timeout}
  * and a closed socket, so each timeout would otherwise leave a session on the server.
  */
-final class PostgresSession extends PlainSession {
+final class PostgresSession extends ServerSession {
     /**
      * Lasts for the request's implicit transaction. If the driver splits the request, the statement runs under the
      * session's isolation, which is safe but causes retries.

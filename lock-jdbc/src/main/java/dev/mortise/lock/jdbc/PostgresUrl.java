@@ -39,7 +39,7 @@ final class PostgresUrl implements ConnectionSource {
         query = question < 0 ? "" : verbatim.substring(question + 1);
         user = uri.user().orElse(null);
         this.uri = uri;
-        advisory = uri.get(ServerOptions.STRATEGY).equals(StoredLayout.ADVISORY);
+        advisory = uri.get(ProviderOptions.STRATEGY).equals(StoredLayout.ADVISORY);
         this.callTimeout = callTimeout;
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {

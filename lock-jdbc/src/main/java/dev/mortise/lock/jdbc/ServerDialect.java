@@ -9,10 +9,10 @@ import java.util.concurrent.atomic.AtomicBoolean;
 abstract class ServerDialect implements Dialect {
 
     /** The server is not the product of this dialect. */
-    static final class OtherProduct extends Refusal {
+    static final class WrongProduct extends Refusal {
         private static final long serialVersionUID = 1;
 
-        OtherProduct(String found, String expected) {
+        WrongProduct(String found, String expected) {
             super("the server is " + found + ", not " + expected, "connect to " + expected, null);
         }
     }
@@ -55,7 +55,7 @@ abstract class ServerDialect implements Dialect {
     }
 
     /** The session in which a new connection is used. */
-    abstract PlainSession session(Connection connection);
+    abstract ServerSession session(Connection connection);
 
     /** The product, as {@link Drivers#product} names it. */
     abstract String product();
@@ -93,14 +93,14 @@ abstract class ServerDialect implements Dialect {
     @Override
     public Session open(boolean again, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
-        PlainSession session = session(source.connect(nanos));
+        ServerSession session = session(source.connect(nanos));
         boolean kept = false;
         try {
             session.limit(end - System.nanoTime());
             if (!again) {
                 String found = Drivers.product(session.connection);
                 if (!found.equals(product())) {
-                    throw new OtherProduct(found, product());
+                    throw new WrongProduct(found, product());
                 }
             }
             if (!source.own()) {

@@ -5,12 +5,12 @@ import java.sql.SQLException;
 /** Lends sessions for single statements on rows. Thread-safe. */
 interface SessionSource {
     /** Returns a session that is not known to be dead, within this time. */
-    Connected borrow(long nanos) throws SQLException;
+    PreparedConnection borrow(long nanos) throws SQLException;
 
     /**
      * Takes a session back, and closes it unless it is healthy.
      */
-    void giveBack(Connected db, boolean healthy);
+    void giveBack(PreparedConnection db, boolean healthy);
 
     /** A connection broke, so the idle ones probably did too. */
     default void distrustIdle() {}

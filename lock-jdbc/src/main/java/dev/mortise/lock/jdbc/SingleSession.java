@@ -6,7 +6,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The one connection of a SQLite client, reopened after an error. Its callers take turns. */
 final class SingleSession implements SessionSource {
-    private final AtomicReference<@Nullable Connected> idle = new AtomicReference<>();
+    private final AtomicReference<@Nullable PreparedConnection> idle = new AtomicReference<>();
     private final SessionFactory factory;
     private volatile boolean again;
     private volatile boolean closed;
@@ -16,17 +16,17 @@ final class SingleSession implements SessionSource {
     }
 
     @Override
-    public Connected borrow(long nanos) throws SQLException {
-        Connected db = idle.getAndSet(null);
+    public PreparedConnection borrow(long nanos) throws SQLException {
+        PreparedConnection db = idle.getAndSet(null);
         if (db == null) {
-            db = new Connected(factory.open(again, nanos));
+            db = new PreparedConnection(factory.open(again, nanos));
             again = true;
         }
         return db;
     }
 
     @Override
-    public void giveBack(Connected db, boolean healthy) {
+    public void giveBack(PreparedConnection db, boolean healthy) {
         idle.set(db);
         if (!healthy || closed) {
             distrustIdle();
@@ -35,7 +35,7 @@ final class SingleSession implements SessionSource {
 
     @Override
     public void distrustIdle() {
-        Connected db = idle.getAndSet(null);
+        PreparedConnection db = idle.getAndSet(null);
         if (db != null) {
             db.close();
         }

@@ -125,7 +125,7 @@ final class SqliteDialect implements Dialect {
         Driver driver = Drivers.find("org.sqlite.", "jdbc:sqlite:", "SQLite", "org.xerial:sqlite-jdbc");
         DriverOptions.requireKnown(driver, "jdbc:sqlite:", query);
         file.requireUsable(again);
-        Copy copy = Copy.enter(driver, file.real());
+        SqliteLibraryGuard copy = SqliteLibraryGuard.enter(driver, file.real());
         Session session = null;
         try {
             session = open(driver, again, copy);
@@ -137,7 +137,7 @@ final class SqliteDialect implements Dialect {
         }
     }
 
-    private Session open(Driver driver, boolean again, Copy copy) throws SQLException {
+    private Session open(Driver driver, boolean again, SqliteLibraryGuard copy) throws SQLException {
         // The file is made by one connection and used by the next: only a file that was there before and after has
         // certainly been the one opened. (Looking at what is open would take opening it ourselves, and closing a file
         // drops all locks that this process has on it.)

@@ -21,7 +21,7 @@ final class SqliteSession implements Session {
     private final Path real;
     private final String identity;
     private final @Nullable String[] companions;
-    private final Copy copy;
+    private final SqliteLibraryGuard copy;
     private boolean companionsGone;
 
     SqliteSession(
@@ -30,7 +30,7 @@ final class SqliteSession implements Session {
             Path real,
             String identity,
             @Nullable String[] companions,
-            Copy copy) {
+            SqliteLibraryGuard copy) {
         this.copy = copy;
         this.connection = connection;
         this.file = file;

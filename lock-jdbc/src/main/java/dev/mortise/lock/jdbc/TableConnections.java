@@ -160,7 +160,7 @@ final class TableConnections {
 
     private <T> T attempt(String tried, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
         boolean sent = false;
-        Connected db = null;
+        PreparedConnection db = null;
         boolean keep = false;
         try {
             if (closed) {
@@ -176,7 +176,7 @@ final class TableConnections {
             T answer;
             try {
                 // Before the send, and anew for every one: the lease counts from the request that started it.
-                Connected using = db;
+                PreparedConnection using = db;
                 answer = using.session.run(() -> work.on(using, context.nanoTime()));
             } catch (SQLException e) {
                 if (dialect.errors().isBusy(e)) {
@@ -263,7 +263,7 @@ final class TableConnections {
         /**
          * Runs the statement. {@code since} is the ticker before the send.
          */
-        T on(Connected db, long since) throws SQLException;
+        T on(PreparedConnection db, long since) throws SQLException;
     }
 
     /** Somebody else's write is in the way. Without a stack: it is made often, and caught at once. */

@@ -77,13 +77,14 @@ final class TableRenewalBatch {
         }
     }
 
-    private interface Question {
-        List<Renewed> on(Connected db, List<Grant> grants, Connected.Reader<Renewed> reader) throws SQLException;
+    private interface RenewalQuery {
+        List<Renewed> on(PreparedConnection db, List<Grant> grants, PreparedConnection.Reader<Renewed> reader)
+                throws SQLException;
     }
 
     /** Asks once, and removes the answered grants from {@code keys}. */
     private void ask(
-            Question question,
+            RenewalQuery question,
             Set<String> keys,
             Map<String, Grant> asked,
             Call call,

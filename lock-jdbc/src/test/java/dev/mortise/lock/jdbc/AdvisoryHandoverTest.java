@@ -62,17 +62,18 @@ class AdvisoryHandoverTest {
     private AdvisoryDialect observer() {
         Duration timeout = TestStore.CALL_TIMEOUT;
         if (store instanceof PostgresStore postgres) {
-            return new PostgresAdvisory(postgres.source(timeout, c -> c), postgres.schema, TestStore.TABLE, timeout);
+            return new PostgresAdvisoryDialect(
+                    postgres.source(timeout, c -> c), postgres.schema, TestStore.TABLE, timeout);
         }
         ConnectionSource source = ((MariaDbStore) store).source(timeout, c -> c);
         return kind == TestStore.Kind.MYSQL_ADVISORY
-                ? new MySqlAdvisory(source, TestStore.TABLE)
-                : new MariaDbAdvisory(source, TestStore.TABLE);
+                ? new MySqlAdvisoryDialect(source, TestStore.TABLE)
+                : new MariaDbAdvisoryDialect(source, TestStore.TABLE);
     }
 
     private boolean keyIsTaken(String name) throws SQLException {
         AdvisoryDialect dialect = observer();
-        Connected db = new Connected(dialect.open(false, TestStore.CALL_TIMEOUT.toNanos()));
+        PreparedConnection db = new PreparedConnection(dialect.open(false, TestStore.CALL_TIMEOUT.toNanos()));
         try {
             return !(dialect.tryLock(db, dialect.key(name)) && dialect.unlock(db, dialect.key(name)));
         } finally {

@@ -94,7 +94,7 @@ class ApplicationSourceTest {
     }
 
     private static DataSource source(Connect connect) {
-        return new ConnectionFactory() {
+        return new MinimalDataSource() {
             @Override
             public Connection getConnection() throws SQLException {
                 return connect.get();

@@ -32,8 +32,8 @@ final class LoansTest {
         timer.shutdownNow();
     }
 
-    private Connected borrow() {
-        Connected db = new Connected((Session) Proxy.newProxyInstance(
+    private PreparedConnection borrow() {
+        PreparedConnection db = new PreparedConnection((Session) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {Session.class}, (proxy, method, arguments) -> {
                     assertThat(method.getName()).isEqualTo("close");
                     returned.incrementAndGet();
@@ -45,7 +45,7 @@ final class LoansTest {
 
     @Test
     void aKeptConnectionServesOneCallAtATime() {
-        Connected db = borrow();
+        PreparedConnection db = borrow();
         assertThat(loans.take()).isNull();
         assertThat(loans.keep(db)).isTrue();
         assertThat(loans.take()).isSameAs(db);
@@ -64,7 +64,7 @@ final class LoansTest {
 
     @Test
     void aConnectionInUseIsLeftToItsCaller() {
-        Connected busy = borrow();
+        PreparedConnection busy = borrow();
         assertThat(loans.keep(borrow())).isTrue();
         loans.endAll();
         due.forEach(Runnable::run);

@@ -91,12 +91,12 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     void declares() {
         assertThat(ServiceLoader.load(BackendProvider.class)).anySatisfy(provider -> {
             assertThat(provider).isInstanceOf(MariaDbProvider.class);
-            assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:mariadb", MariaDbAdvisory.GUARANTEES));
+            assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:mariadb", MariaDbAdvisoryDialect.GUARANTEES));
             assertThat(provider.options())
                     .extracting(Option::name)
                     .containsExactlyInAnyOrder("strategy", "table", "create-table", "sessions", "user", "password");
         });
-        for (var guarantees : List.of(InnoDbDialect.GUARANTEES, MariaDbAdvisory.GUARANTEES)) {
+        for (var guarantees : List.of(InnoDbDialect.GUARANTEES, MariaDbAdvisoryDialect.GUARANTEES)) {
             assertThat(guarantees.exclusionSurvives())
                     .containsExactlyInAnyOrder(
                             StoreEvent.RELEASE_AND_EXPIRY,
@@ -109,7 +109,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         }
         assertThat(store.client().guarantees()).isSameAs(InnoDbDialect.GUARANTEES);
         LockBackend usual = store.opened(open(server.url(store.database), Map.of("user", "test")));
-        assertThat(usual.guarantees()).isSameAs(MariaDbAdvisory.GUARANTEES);
+        assertThat(usual.guarantees()).isSameAs(MariaDbAdvisoryDialect.GUARANTEES);
         assertThatThrownBy(() -> open("jdbc:mariadb://no.such.host/db", Map.of("strategy", "queue")))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("strategy");

@@ -246,7 +246,7 @@ class MariaDbSettingsTest {
         LockBackend client = open("", "table");
         granted(client, claim("a"));
         granted(client, claim("b"));
-        MariaDbSql texts = new MariaDbSql(store.database, LockTable.USUAL_NAME, "table", false);
+        MariaDbStatements texts = new MariaDbStatements(store.database, LockTable.USUAL_NAME, "table", false);
         for (String sql : List.of(texts.renew, texts.ended)) {
             List<List<String>> rows = server.rows("EXPLAIN " + sql.replace("?", "'[[\"a\", \"owner\", 1]]'")).stream()
                     .filter(row -> "l".equals(row.get(2)))

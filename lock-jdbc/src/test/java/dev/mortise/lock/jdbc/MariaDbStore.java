@@ -89,7 +89,7 @@ final class MariaDbStore extends ServerStore {
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         ConnectionSource source = source(context.callTimeout(), wrapping);
         AdvisoryDialect dialect =
-                server.isMySql() ? new MySqlAdvisory(source, TABLE) : new MariaDbAdvisory(source, TABLE);
+                server.isMySql() ? new MySqlAdvisoryDialect(source, TABLE) : new MariaDbAdvisoryDialect(source, TABLE);
         return opened(AdvisoryBackend.open(dialect, context, sessions));
     }
 

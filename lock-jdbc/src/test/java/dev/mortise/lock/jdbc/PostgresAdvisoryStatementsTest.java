@@ -48,7 +48,7 @@ class PostgresAdvisoryStatementsTest {
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
         PostgresUrl url = new PostgresUrl(store.uri(role), CALL_TIMEOUT);
         client = store.opened(AdvisoryBackend.open(
-                new PostgresAdvisory(
+                new PostgresAdvisoryDialect(
                         new ConnectionSource() {
                             @Override
                             public String store() {

@@ -69,9 +69,10 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
     /** Without an option it is advisory; both strategies promise what they declare, and no other is known. */
     @Test
     void strategies() {
-        assertThat(new PostgresProvider().schemes()).containsEntry("jdbc:postgresql", PostgresAdvisory.GUARANTEES);
+        assertThat(new PostgresProvider().schemes())
+                .containsEntry("jdbc:postgresql", PostgresAdvisoryDialect.GUARANTEES);
         LockBackend usual = store.opened(open(store.server.url(), Map.of("user", "test", "schema", store.schema)));
-        assertThat(usual.guarantees()).isSameAs(PostgresAdvisory.GUARANTEES);
+        assertThat(usual.guarantees()).isSameAs(PostgresAdvisoryDialect.GUARANTEES);
         assertThat(usual.guarantees().outlivesClient()).isTrue();
         assertThat(usual.guarantees().exclusionSurvives()).isEqualTo(PostgresDialect.GUARANTEES.exclusionSurvives());
         assertThat(usual.guarantees().tokensSurvive()).isEqualTo(PostgresDialect.GUARANTEES.tokensSurvive());

@@ -91,7 +91,8 @@ final class PostgresStore extends ServerStore {
     @Override
     LockBackend advisory(BackendContext context, int sessions, UnaryOperator<Connection> wrapping) {
         return opened(AdvisoryBackend.open(
-                new PostgresAdvisory(source(context.callTimeout(), wrapping), schema, TABLE, context.callTimeout()),
+                new PostgresAdvisoryDialect(
+                        source(context.callTimeout(), wrapping), schema, TABLE, context.callTimeout()),
                 context,
                 sessions));
     }

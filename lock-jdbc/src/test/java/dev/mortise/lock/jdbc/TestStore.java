@@ -98,7 +98,7 @@ abstract class TestStore implements AutoCloseable {
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
     static final LockTable TABLE = new LockTable(LockTable.USUAL_NAME, true);
-    static final int SESSIONS = Integer.parseInt(ServerOptions.SESSIONS.fallback());
+    static final int SESSIONS = Integer.parseInt(ProviderOptions.SESSIONS.fallback());
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();
 

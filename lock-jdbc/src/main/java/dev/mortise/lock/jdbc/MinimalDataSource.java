@@ -9,7 +9,7 @@ import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 
 /** A {@link DataSource} for a pool, which needs nothing but {@link #getConnection()}. */
-abstract class ConnectionFactory implements DataSource {
+abstract class MinimalDataSource implements DataSource {
     private volatile int loginTimeout;
 
     @Override

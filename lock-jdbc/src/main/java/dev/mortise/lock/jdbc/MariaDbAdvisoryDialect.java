@@ -18,7 +18,7 @@ import java.util.List;
  * The second acts only if the session has the key by then. Such a request cannot be prepared by the driver. So the statements on
  * the row are prepared by {@code PREPARE} when a session begins: to read their texts costs the server more than to carry them out.
  */
-final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
+final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDialect {
     static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
@@ -40,13 +40,13 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
 
     private static final String RELEASE = "EXECUTE mortise_release USING ?, ?";
 
-    MariaDbAdvisory(ConnectionSource source, LockTable lockTable) {
+    MariaDbAdvisoryDialect(ConnectionSource source, LockTable lockTable) {
         super(source, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
     }
 
     @Override
     public Object key(String name) {
-        return NamedLocks.key(database(), lockTable.name(), name);
+        return NamedLockDialect.key(database(), lockTable.name(), name);
     }
 
     // ---- Sessions ------------------------------------------------------------------------------------------------
@@ -56,8 +56,8 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
         Session session = super.open(again, nanos);
         boolean kept = false;
         try {
-            long id = NamedSession.directId(session.connection());
-            Session own = new NamedSession(session, id, prepare(session.connection()));
+            long id = NamedLockSession.directId(session.connection());
+            Session own = new NamedLockSession(session, id, prepare(session.connection()));
             kept = true;
             return own;
         } finally {
@@ -87,27 +87,29 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
     }
 
     @Override
-    public String acquireWithKey(Connected db) {
+    public String acquireWithKey(PreparedConnection db) {
         return prepared(db) ? ACQUIRE : texts().acquireAtOnce;
     }
 
-    private static boolean prepared(Connected db) {
-        return ((NamedSession) db.session).prepared();
+    private static boolean prepared(PreparedConnection db) {
+        return ((NamedLockSession) db.session).prepared();
     }
 
-    private static List<List<Object[]>> asked(Connected db, String sql, Object... parameters) throws SQLException {
+    private static List<List<Object[]>> asked(PreparedConnection db, String sql, Object... parameters)
+            throws SQLException {
         try {
             return db.queries(sql, parameters);
         } catch (SQLException e) {
             // It does not know what was prepared: it is another session, or one that somebody has reset.
-            throw e.getErrorCode() == 1243 ? NamedSession.proxied() : e;
+            throw e.getErrorCode() == 1243 ? NamedLockSession.proxied() : e;
         }
     }
 
     // ---- Keys ----------------------------------------------------------------------------------------------------
 
     @Override
-    public Taken take(Connected db, Object key, String name, String owner, long leaseMillis) throws SQLException {
+    public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
+            throws SQLException {
         List<List<Object[]>> answers = asked(
                 db,
                 TRY + NEXT + (prepared(db) ? TAKE : texts().take),
@@ -118,41 +120,42 @@ final class MariaDbAdvisory extends MariaDbDialect implements NamedLocks {
                 leaseMillis,
                 key,
                 owner);
-        boolean had = NamedLocks.answer(db, answers.get(0));
+        boolean had = NamedLockDialect.answer(db, answers.get(0));
         List<Object[]> rows = answers.get(1);
-        return new Taken(had, rows.isEmpty() || rows.get(0)[0] == null ? null : ((Number) rows.get(0)[0]).longValue());
+        return new TakeResult(
+                had, rows.isEmpty() || rows.get(0)[0] == null ? null : ((Number) rows.get(0)[0]).longValue());
     }
 
     @Override
-    public boolean await(Connected db, Object key, long millis) throws SQLException {
-        return NamedLocks.answer(
+    public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
+        return NamedLockDialect.answer(
                 db, db.queries(AWAIT, key, BigDecimal.valueOf(millis, 3)).get(0));
     }
 
     @Override
-    public Released release(Connected db, Object key, String name, String owner) throws SQLException {
+    public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
         List<List<Object[]>> answers =
                 asked(db, (prepared(db) ? RELEASE : texts().releaseLive) + NEXT + UNLOCK, name, owner, key);
-        boolean unlocked = NamedLocks.unlocked(db, answers.get(1));
+        boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
         boolean live = ((Number) answers.get(0).get(0)[0]).longValue() == 1;
         // One that has ended is cleared, too.
-        return new Released(live || statements().release(db, name, owner), unlocked);
+        return new ReleaseResult(live || statements().release(db, name, owner), unlocked);
     }
 
     @Override
-    public Kept renew(Connected db, Object key, Grant grant) throws SQLException {
+    public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
         Query query = statements().renew(List.of(grant));
         List<List<Object[]>> answers =
                 db.queries(query.sql() + NEXT + HAS, query.parameters().get(0), key);
         boolean had = ((Number) answers.get(1).get(0)[0]).longValue() == 1;
         List<Object[]> rows = answers.get(0);
         if (!rows.isEmpty()) {
-            return new Kept(((Number) rows.get(0)[3]).longValue(), had);
+            return new RenewalResult(((Number) rows.get(0)[3]).longValue(), had);
         }
         Query whether = statements().ended(List.of(grant));
         boolean over = !db.query(
                         whether.sql(), row -> true, whether.parameters().toArray())
                 .isEmpty();
-        return new Kept(over ? 0 : Kept.UNKNOWN, had);
+        return new RenewalResult(over ? 0 : RenewalResult.UNKNOWN, had);
     }
 }

@@ -7,12 +7,12 @@ import java.sql.SQLException;
 import java.util.List;
 
 /**
- * The statements of {@link MariaDbDialect} for one table. {@link MySqlSql} shares those without RETURNING.
+ * The statements of {@link MariaDbDialect} for one table. {@link MySqlStatements} shares those without RETURNING.
  *
  * <p>MariaDB has no UPDATE … RETURNING (before 13), but INSERT … RETURNING. So what changes a row is written as an insert of
  * that very row: its SELECT locks the row by its key and judges it, once, and the insert then meets it and updates it.
  */
-final class MariaDbSql implements LockStatements {
+final class MariaDbStatements implements LockStatements {
     /**
      * Zero, or an overflow error on a read-only server. The server itself lets users with administrative rights write, so
      * a demoted primary would go on granting locks.
@@ -74,7 +74,7 @@ final class MariaDbSql implements LockStatements {
     final String renew;
     final String ended;
 
-    MariaDbSql(String database, String tableName, String strategy, boolean mysql) {
+    MariaDbStatements(String database, String tableName, String strategy, boolean mysql) {
         // MySQL cannot lock the JSON table, and MariaDB has no OF.
         String skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
         table = quoted(database) + "." + (tableName.equals(LockTable.USUAL_NAME) ? tableName : quoted(tableName));
@@ -173,7 +173,7 @@ final class MariaDbSql implements LockStatements {
 
     /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
     @Override
-    public boolean release(Connected db, String name, String owner) throws SQLException {
+    public boolean release(PreparedConnection db, String name, String owner) throws SQLException {
         return db.update(releaseLive, name, owner) == 1 || LockStatements.super.release(db, name, owner);
     }
 

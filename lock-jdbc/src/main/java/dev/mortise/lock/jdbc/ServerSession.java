@@ -7,7 +7,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** A connection of our own, or one of the application's, which is given back as it was or evicted. */
-abstract class PlainSession implements Session {
+abstract class ServerSession implements Session {
     /** The least time for restoring settings, so that a call near its deadline does not break the connection. */
     private static final int RESTORE_MILLIS = 1000;
 
@@ -25,7 +25,7 @@ abstract class PlainSession implements Session {
     private int limitMillis;
     private volatile boolean tainted;
 
-    PlainSession(Connection connection, ConnectionSource source, SqlErrors errors) {
+    ServerSession(Connection connection, ConnectionSource source, SqlErrors errors) {
         this.connection = connection;
         this.source = source;
         this.errors = errors;
@@ -129,7 +129,7 @@ abstract class PlainSession implements Session {
             }
         } catch (SQLException e) {
             // It is given up either way; nothing of value was left in it.
-            System.getLogger(PlainSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+            System.getLogger(ServerSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
         }
     }
 
@@ -159,7 +159,7 @@ abstract class PlainSession implements Session {
             }
             return true;
         } catch (SQLException | RuntimeException e) {
-            System.getLogger(PlainSession.class.getName()).log(System.Logger.Level.DEBUG, "restore", e);
+            System.getLogger(ServerSession.class.getName()).log(System.Logger.Level.DEBUG, "restore", e);
             return false;
         }
     }

@@ -8,15 +8,15 @@ import java.sql.Driver;
  * its own, and the system's file locks, which SQLite relies on, do not exclude within a process: with two copies, two
  * clients both got the lock in 197 of 200 tries. The one place that all class loaders share is the system properties.
  */
-final class Copy {
+final class SqliteLibraryGuard {
     private final String key;
     private boolean left;
 
-    private Copy(String key) {
+    private SqliteLibraryGuard(String key) {
         this.key = key;
     }
 
-    static Copy enter(Driver driver, Path real) throws Refusal {
+    static SqliteLibraryGuard enter(Driver driver, Path real) throws Refusal {
         String key = "dev.mortise.lock.jdbc.sqlite:" + real;
         String mine = driver.getClass().getName() + "@" + System.identityHashCode(driver.getClass());
         Object now = System.getProperties().compute(key, (k, users) -> {
@@ -31,7 +31,7 @@ final class Copy {
                             + " must close its client",
                     null);
         }
-        return new Copy(key);
+        return new SqliteLibraryGuard(key);
     }
 
     /** Idempotent; for one thread. */

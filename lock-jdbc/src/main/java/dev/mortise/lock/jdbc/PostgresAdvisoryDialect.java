@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * before it began, not before the request (READ COMMITTED), so that what follows a lock sees what the lock waited for.
  * Advisory locks of a session take no part in the transaction: they are there at once, and stay when it fails.
  */
-final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect {
+final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryDialect {
     static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
@@ -88,7 +88,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     /** Whether the server's system can tell it that a client has gone. */
     private volatile boolean checksConnections = true;
 
-    PostgresAdvisory(ConnectionSource source, String schema, LockTable lockTable, Duration callTimeout) {
+    PostgresAdvisoryDialect(ConnectionSource source, String schema, LockTable lockTable, Duration callTimeout) {
         super(source, schema, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
         this.callTimeout = callTimeout;
     }
@@ -125,7 +125,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
                 }
             }
             kept = true;
-            return new Own(session, process);
+            return new PinnedSession(session, process);
         } finally {
             if (!kept) {
                 session.close();
@@ -187,11 +187,11 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     }
 
     /** A session, and the process of the server that it must be with at each statement. */
-    private final class Own implements Session {
+    private final class PinnedSession implements Session {
         private final Session session;
         private final int process;
 
-        Own(Session session, int process) {
+        PinnedSession(Session session, int process) {
             this.session = session;
             this.process = process;
         }
@@ -228,14 +228,14 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
         }
     }
 
-    private static void requireSame(Connected db, Object process) throws SQLException {
-        if (!process.equals(((Own) db.session).process)) {
+    private static void requireSame(PreparedConnection db, Object process) throws SQLException {
+        if (!process.equals(((PinnedSession) db.session).process)) {
             throw pooled(null);
         }
     }
 
     @Override
-    public void settle(Connected db, long leaseMillis) throws SQLException {
+    public void settle(PreparedConnection db, long leaseMillis) throws SQLException {
         String idle = String.valueOf(leaseMillis);
         // Half of it, so that the server gives up, and says so, before we do.
         String waits = String.valueOf(Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout.toNanos() / 2)));
@@ -260,28 +260,29 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
         settle(db, sql, idle, idle, waits, all);
     }
 
-    private static void settle(Connected db, String sql, Object... parameters) throws SQLException {
+    private static void settle(PreparedConnection db, String sql, Object... parameters) throws SQLException {
         requireSame(db, db.queries(sql, parameters).get(0).get(0)[0]);
     }
 
     @Override
-    public String acquireWithKey(Connected db) {
+    public String acquireWithKey(PreparedConnection db) {
         return acquireWithKey;
     }
 
     // ---- Keys ----------------------------------------------------------------------------------------------------
 
     @Override
-    public Taken take(Connected db, Object key, String name, String owner, long leaseMillis) throws SQLException {
+    public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
+            throws SQLException {
         List<List<Object[]>> answers = db.queries(take, db.withWaits(key, name, owner, leaseMillis));
         Object[] first = answers.get(0).get(0);
         requireSame(db, first[1]);
         List<Object[]> rows = answers.get(1);
-        return new Taken((Boolean) first[0], rows.isEmpty() ? null : (Long) rows.get(0)[0]);
+        return new TakeResult((Boolean) first[0], rows.isEmpty() ? null : (Long) rows.get(0)[0]);
     }
 
     @Override
-    public boolean tryLock(Connected db, Object key) throws SQLException {
+    public boolean tryLock(PreparedConnection db, Object key) throws SQLException {
         Object[] row = db.queries("SELECT pg_try_advisory_lock(?), pg_backend_pid()", key)
                 .get(0)
                 .get(0);
@@ -290,7 +291,7 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     }
 
     @Override
-    public boolean await(Connected db, Object key, long millis) throws SQLException {
+    public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
         if (mayRunBlocks) {
             try {
                 List<List<Object[]>> answers = db.queries(AWAIT, String.valueOf(millis), key.toString());
@@ -314,32 +315,32 @@ final class PostgresAdvisory extends PostgresDialect implements AdvisoryDialect 
     }
 
     @Override
-    public boolean unlock(Connected db, Object key) throws SQLException {
+    public boolean unlock(PreparedConnection db, Object key) throws SQLException {
         return unlocked(db, db.queries(UNLOCK, key).get(0));
     }
 
-    private static boolean unlocked(Connected db, List<Object[]> rows) throws SQLException {
+    private static boolean unlocked(PreparedConnection db, List<Object[]> rows) throws SQLException {
         Object[] row = rows.get(0);
         requireSame(db, row[1]);
         return (Boolean) row[0];
     }
 
     @Override
-    public Released release(Connected db, Object key, String name, String owner) throws SQLException {
+    public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
         List<List<Object[]>> answers = db.queries(release, name, owner, String.valueOf(db.waits), key);
         List<Object[]> rows = answers.get(0);
-        return new Released(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, answers.get(1)));
+        return new ReleaseResult(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, answers.get(1)));
     }
 
     @Override
-    public Kept renew(Connected db, Object key, Grant grant) throws SQLException {
+    public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
         Query query = statements().renew(List.of(grant));
         Object[] parameters = java.util.Arrays.copyOf(
                 query.parameters().toArray(), query.parameters().size() + 1);
         parameters[parameters.length - 1] = key;
         List<List<Object[]>> answers = db.queries(query.sql() + HAS, parameters);
         List<Object[]> rows = answers.get(0);
-        long lease = rows.isEmpty() ? Kept.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
-        return new Kept(lease, (Boolean) answers.get(1).get(0)[0]);
+        long lease = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
+        return new RenewalResult(lease, (Boolean) answers.get(1).get(0)[0]);
     }
 }

@@ -1,11 +1,11 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.MariaDbSql.COLUMNS;
-import static dev.mortise.lock.jdbc.MariaDbSql.MICROS;
-import static dev.mortise.lock.jdbc.MariaDbSql.NOW;
-import static dev.mortise.lock.jdbc.MariaDbSql.ascii;
-import static dev.mortise.lock.jdbc.MariaDbSql.onPrimary;
-import static dev.mortise.lock.jdbc.MariaDbSql.until;
+import static dev.mortise.lock.jdbc.MariaDbStatements.COLUMNS;
+import static dev.mortise.lock.jdbc.MariaDbStatements.MICROS;
+import static dev.mortise.lock.jdbc.MariaDbStatements.NOW;
+import static dev.mortise.lock.jdbc.MariaDbStatements.ascii;
+import static dev.mortise.lock.jdbc.MariaDbStatements.onPrimary;
+import static dev.mortise.lock.jdbc.MariaDbStatements.until;
 
 import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
@@ -17,12 +17,12 @@ import org.jspecify.annotations.Nullable;
  * through {@code LAST_INSERT_ID(…)}. An UPDATE by primary key evaluates its condition after it has locked the row, and its
  * assignments from left to right.
  */
-final class MySqlSql implements LockStatements {
+final class MySqlStatements implements LockStatements {
     private static final int DUPLICATE_KEY = 1062;
 
     private static final String CLOCK = onPrimary("SELECT " + NOW + " AS ms");
 
-    private final MariaDbSql shared;
+    private final MariaDbStatements shared;
 
     /** Its acquire takes an existing row; in: owner, owner, lease, name, owner. Its adopt: see {@link #adopt}. */
     private final StatementTexts texts;
@@ -36,7 +36,7 @@ final class MySqlSql implements LockStatements {
     /** The claims whose lease began at or after a time. In: the claims, the time. Out: as {@link LockStatements#renew(List)}. */
     private final String renewed;
 
-    MySqlSql(MariaDbSql shared, String strategy) {
+    MySqlStatements(MariaDbStatements shared, String strategy) {
         this.shared = shared;
         String table = shared.table;
         String text = ascii("?");
@@ -86,7 +86,7 @@ final class MySqlSql implements LockStatements {
     }
 
     @Override
-    public @Nullable Long acquire(Connected db, String update, String name, String owner, long lease)
+    public @Nullable Long acquire(PreparedConnection db, String update, String name, String owner, long lease)
             throws SQLException {
         Long token = db.updateWithId(update, acquireParameters(name, owner, lease));
         return token != null ? token : insert(db, name, owner, lease);
@@ -94,7 +94,7 @@ final class MySqlSql implements LockStatements {
 
     /** Returns null if the row exists. */
     @Nullable
-    Long insert(Connected db, String name, String owner, long lease) throws SQLException {
+    Long insert(PreparedConnection db, String name, String owner, long lease) throws SQLException {
         try {
             return db.updateWithId(insert, name, owner, lease, lease, name);
         } catch (SQLException e) {
@@ -106,34 +106,36 @@ final class MySqlSql implements LockStatements {
     }
 
     @Override
-    public @Nullable Long adopt(Connected db, String name, Grant held, String heir, long lease) throws SQLException {
+    public @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long lease)
+            throws SQLException {
         return db.updateWithId(texts.adopt(), heir, heir, lease, name, held.owner(), held.token(), heir);
     }
 
     @Override
-    public void clamp(Connected db, String name, String owner) throws SQLException {
+    public void clamp(PreparedConnection db, String name, String owner) throws SQLException {
         db.update(texts.clamp(), name, owner);
     }
 
     @Override
-    public boolean release(Connected db, String name, String owner) throws SQLException {
+    public boolean release(PreparedConnection db, String name, String owner) throws SQLException {
         return db.update(shared.releaseLive, name, owner) == 1 || clearEnded(db, name, owner);
     }
 
     /** Clears the row of a claim that was not found live. Always returns false. */
-    boolean clearEnded(Connected db, String name, String owner) throws SQLException {
+    boolean clearEnded(PreparedConnection db, String name, String owner) throws SQLException {
         db.update(texts.release(), name, owner);
         return false;
     }
 
     @Override
     public Query renew(List<Grant> grants) {
-        return new Query(renew, List.of(MariaDbSql.json(grants)));
+        return new Query(renew, List.of(MariaDbStatements.json(grants)));
     }
 
     /** The write cannot name its rows, so this reads those whose lease began after it was sent. */
     @Override
-    public <T> List<T> renew(Connected db, List<Grant> grants, Connected.Reader<T> reader) throws SQLException {
+    public <T> List<T> renew(PreparedConnection db, List<Grant> grants, PreparedConnection.Reader<T> reader)
+            throws SQLException {
         long before = db.query(CLOCK, row -> row.getLong(1)).get(0);
         Query write = renew(grants);
         db.update(write.sql(), write.parameters().toArray());

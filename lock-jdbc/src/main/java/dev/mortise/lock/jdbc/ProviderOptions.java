@@ -5,7 +5,7 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 
 /** The options and checks that the providers share. */
-final class ServerOptions {
+final class ProviderOptions {
     /** For claims without a key: two for acquires, one for renewals, one for releases and lookups. */
     static final int ROW_SESSIONS = 4;
 
@@ -34,7 +34,7 @@ final class ServerOptions {
     static final Option<String> USER = Option.text("user", "", "Database user name.");
     static final Option<String> PASSWORD = Option.secret("password", "Database password.");
 
-    private ServerOptions() {}
+    private ProviderOptions() {}
 
     static void requireScheme(StoreUri uri, String scheme) {
         if (!uri.scheme().equals(scheme)) {

@@ -11,7 +11,7 @@ import java.sql.Statement;
  * @param id what the server must call it at every statement
  * @param prepared whether the statements on the row are prepared in it
  */
-record NamedSession(Session session, long id, boolean prepared) implements Session {
+record NamedLockSession(Session session, long id, boolean prepared) implements Session {
 
     /** The session's id. Refuses a proxy, which announces another id at connect than the server uses. */
     static long directId(Connection connection) throws SQLException {

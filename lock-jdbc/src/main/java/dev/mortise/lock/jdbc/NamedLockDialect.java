@@ -8,8 +8,8 @@ import java.sql.Statement;
 import java.util.HexFormat;
 import java.util.List;
 
-/** {@code GET_LOCK} as MariaDB and MySQL share it. Each session is a {@link NamedSession}. */
-interface NamedLocks extends AdvisoryDialect {
+/** {@code GET_LOCK} as MariaDB and MySQL share it. Each session is a {@link NamedLockSession}. */
+interface NamedLockDialect extends AdvisoryDialect {
     String TRY = "SELECT GET_LOCK(?, 0), CONNECTION_ID()";
     String UNLOCK = "SELECT RELEASE_LOCK(?), CONNECTION_ID()";
     String HAS = "SELECT COALESCE(IS_USED_LOCK(?) = CONNECTION_ID(), 0)";
@@ -29,10 +29,10 @@ interface NamedLocks extends AdvisoryDialect {
     }
 
     /** What such a function has answered: true, or false; NULL, if it was interrupted or failed, is neither. */
-    static boolean answer(Connected db, List<Object[]> rows) throws SQLException {
+    static boolean answer(PreparedConnection db, List<Object[]> rows) throws SQLException {
         Object[] row = rows.get(0);
-        if (((Number) row[1]).longValue() != ((NamedSession) db.session).id()) {
-            throw NamedSession.proxied();
+        if (((Number) row[1]).longValue() != ((NamedLockSession) db.session).id()) {
+            throw NamedLockSession.proxied();
         }
         if (row[0] == null) {
             throw new SQLException("the server did not report whether it granted the lock", "70100", 1317);
@@ -41,12 +41,12 @@ interface NamedLocks extends AdvisoryDialect {
     }
 
     /** NULL, too, says that the session does not have it. */
-    static boolean unlocked(Connected db, List<Object[]> rows) throws SQLException {
+    static boolean unlocked(PreparedConnection db, List<Object[]> rows) throws SQLException {
         return rows.get(0)[0] != null && answer(db, rows);
     }
 
     @Override
-    default void settle(Connected db, long leaseMillis) throws SQLException {
+    default void settle(PreparedConnection db, long leaseMillis) throws SQLException {
         // Whole seconds, rounded up: the row ends when it should in any case.
         try (Statement statement = db.session.connection().createStatement()) {
             statement.execute("SET SESSION wait_timeout = " + Math.max(1, (leaseMillis + 999) / 1000));
@@ -54,12 +54,12 @@ interface NamedLocks extends AdvisoryDialect {
     }
 
     @Override
-    default boolean tryLock(Connected db, Object key) throws SQLException {
+    default boolean tryLock(PreparedConnection db, Object key) throws SQLException {
         return answer(db, db.queries(TRY, key).get(0));
     }
 
     @Override
-    default boolean unlock(Connected db, Object key) throws SQLException {
+    default boolean unlock(PreparedConnection db, Object key) throws SQLException {
         return unlocked(db, db.queries(UNLOCK, key).get(0));
     }
 }

@@ -14,7 +14,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** A connection with the statements prepared on it. Used by one thread at a time. */
-final class Connected {
+final class PreparedConnection {
     final Session session;
     private final Map<String, PreparedStatement> statements = new HashMap<>();
 
@@ -24,7 +24,7 @@ final class Connected {
     /** How long a statement may wait for a lock, in milliseconds; 0 where it does not wait. */
     long waits;
 
-    Connected(Session session) {
+    PreparedConnection(Session session) {
         this.session = session;
     }
 
@@ -43,7 +43,7 @@ final class Connected {
                 try {
                     statement.close();
                 } catch (SQLException e) {
-                    System.getLogger(Connected.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+                    System.getLogger(PreparedConnection.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
                 }
             }
         });
