@@ -32,10 +32,10 @@ final class AdvisoryAcquisition {
     private static final long SLICE = TimeUnit.SECONDS.toNanos(1);
 
     /** How long a waiter lets the key's holder take a free row. Longer than a commit. */
-    private static final long LONGEST_PASSING = TimeUnit.MILLISECONDS.toNanos(500);
+    private static final long FREE_ROW_WAIT = TimeUnit.MILLISECONDS.toNanos(500);
 
     /** How often the key's holder polls a row that another owner still has. */
-    private static final long GLANCE = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long ROW_POLL = TimeUnit.MILLISECONDS.toNanos(50);
 
     private final AdvisoryDialect dialect;
     private final BackendContext context;
@@ -45,12 +45,12 @@ final class AdvisoryAcquisition {
     private final TableBackend rows;
     private final Claim claim;
     private final String name;
-    private final String tried;
+    private final String operation;
     private final Object key;
     private final long lease;
 
     /** The end of the patience. {@link #end} is one call timeout later. */
-    private final Deadline patient;
+    private final Deadline patienceEnd;
 
     private final Deadline end;
 
@@ -75,10 +75,10 @@ final class AdvisoryAcquisition {
         this.claim = claim;
         lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         name = StoredLayout.encode(claim.name());
-        tried = "acquire " + name;
+        operation = "acquire " + name;
         key = dialect.key(name);
-        patient = Deadline.after(patience);
-        end = patient.plus(sessions.callNanos());
+        patienceEnd = Deadline.after(patience);
+        end = patienceEnd.plus(sessions.callNanos());
     }
 
     /**
@@ -96,7 +96,7 @@ final class AdvisoryAcquisition {
             // The untimed tryLock ignores interrupts, which would leak a new state.
             if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
                 throw Failures.timeout(
-                        dialect.store(), tried, "timed out waiting for another call on this claim", "retry", true);
+                        dialect.store(), operation, "timed out waiting for another call on this claim", "retry", true);
             }
             try {
                 // It may have been taken out while we waited for the turn.
@@ -114,10 +114,11 @@ final class AdvisoryAcquisition {
 
     private Attempt run(ClaimState state) throws InterruptedException {
         if (state.isGranted()) {
-            Grant had = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
-            RenewalResult kept = renewal.renew(state, key, had, sessions.callEnd());
+            Grant existing = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
+            RenewalResult kept = renewal.renew(state, key, existing, sessions.callEnd());
             if (kept.lease() == RenewalResult.UNKNOWN) {
-                throw Failures.timeout(dialect.store(), tried, "the lock's row cannot be renewed now", "retry", true);
+                throw Failures.timeout(
+                        dialect.store(), operation, "the lock's row cannot be renewed now", "retry", true);
             }
             if (kept.lease() > 0) {
                 return Attempt.granted(claim.granted(Duration.ofMillis(kept.lease()), state.token(), state.since()));
@@ -125,16 +126,16 @@ final class AdvisoryAcquisition {
             state.ended();
         }
         if (!claims.tryAdmit(state)) {
-            return rows.acquire(claim, Duration.ofNanos(Math.max(0, patient.left())));
+            return rows.acquire(claim, Duration.ofNanos(Math.max(0, patienceEnd.left())));
         }
-        long nap = AdvisorySessions.FIRST_NAP;
+        long delay = AdvisorySessions.FIRST_DELAY;
         SQLException busy = null;
         while (true) {
             AdvisorySession session = null;
             try {
-                sessions.requireOpen(tried);
+                sessions.requireOpen(operation);
                 session = sessions.borrow(lease, end);
-                state.uses(session);
+                state.setBusySession(session);
                 Attempt attempt = attempt(state, session);
                 if (attempt != null) {
                     return attempt;
@@ -142,17 +143,18 @@ final class AdvisoryAcquisition {
                 continue;
             } catch (SQLException e) {
                 sessions.discard(session);
-                sessions.requireOpen(tried);
+                sessions.requireOpen(operation);
                 if (dialect.errors().isBroken(e)) {
-                    sessions.distrustIdle();
+                    sessions.discardIdle();
                 }
-                boolean inTime = end.left() > Math.min(dialect.errors().leastNanos(), sessions.callNanos() / 2) + nap;
+                boolean inTime =
+                        end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2) + delay;
                 if (!dialect.errors().isBusy(e) || !inTime) {
                     // The earlier error explains more than the final connection timeout.
                     SQLException why = busy != null && session == null && !inTime ? busy : e;
                     throw Failures.of(
                             dialect,
-                            tried,
+                            operation,
                             why,
                             session != null && dialect.errors().mayHaveTakenEffect(e));
                 }
@@ -161,11 +163,11 @@ final class AdvisoryAcquisition {
                 sessions.discard(session);
                 throw e;
             } finally {
-                state.uses(null);
+                state.setBusySession(null);
             }
-            System.getLogger(AdvisoryAcquisition.class.getName()).log(System.Logger.Level.DEBUG, tried, busy);
-            TimeUnit.NANOSECONDS.sleep(nap / 2 + ThreadLocalRandom.current().nextLong(nap));
-            nap = Math.min(2 * nap, AdvisorySessions.LONGEST_NAP);
+            System.getLogger(AdvisoryAcquisition.class.getName()).log(System.Logger.Level.DEBUG, operation, busy);
+            TimeUnit.NANOSECONDS.sleep(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
+            delay = Math.min(2 * delay, AdvisorySessions.LONGEST_DELAY);
         }
     }
 
@@ -179,30 +181,30 @@ final class AdvisoryAcquisition {
         if (taken.token() != null) {
             return granted(state, session, taken.token(), since);
         }
-        if (taken.had()) {
+        if (taken.hasKey()) {
             return withKey(state, session);
         }
-        Row row = look(session);
+        Row row = lookUp(session);
         long shortest = dialect.shortestWait().toNanos();
-        boolean place = patient.left() >= shortest && claims.tryStartWaiting();
+        boolean queued = patienceEnd.left() >= shortest && claims.tryStartWaiting();
         try {
-            for (long nap = AdvisorySessions.FIRST_NAP / 4;
-                    !place && nap <= 2 * AdvisorySessions.FIRST_NAP && free(row);
-                    nap *= 2) {
+            for (long delay = AdvisorySessions.FIRST_DELAY / 4;
+                    !queued && delay <= 2 * AdvisorySessions.FIRST_DELAY && isFree(row);
+                    delay *= 2) {
                 // The key's holder is about to write the row or to unlock: wait briefly.
-                TimeUnit.NANOSECONDS.sleep(nap);
+                TimeUnit.NANOSECONDS.sleep(delay);
                 sessions.limit(session, end);
                 since = context.nanoTime();
                 taken = dialect.take(session.db(), key, name, claim.owner(), lease);
                 if (taken.token() != null) {
                     return granted(state, session, taken.token(), since);
                 }
-                if (taken.had()) {
+                if (taken.hasKey()) {
                     return withKey(state, session);
                 }
-                row = look(session);
+                row = lookUp(session);
             }
-            if (open(row, !place || waitedInVain)) {
+            if (mayTakeRow(row, !queued || waitedInVain)) {
                 // Either a dead session still has the key of a free row, or our own grant's response was lost with its
                 // session.
                 since = context.nanoTime();
@@ -211,20 +213,20 @@ final class AdvisoryAcquisition {
                     sessions.giveBack(state, session);
                     return granted(state, null, token, since);
                 }
-                row = look(session);
+                row = lookUp(session);
             }
-            if (!place) {
+            if (!queued) {
                 sessions.giveBack(state, session);
                 return held(row);
             }
-            long wait = Math.min(patient.left(), free(row) ? LONGEST_PASSING : SLICE);
+            long wait = Math.min(patienceEnd.left(), isFree(row) ? FREE_ROW_WAIT : SLICE);
             if (!await(session, Math.max(wait, shortest))) {
                 sessions.giveBack(state, session);
-                waitedInVain = free(row);
+                waitedInVain = isFree(row);
                 return null;
             }
         } finally {
-            if (place) {
+            if (queued) {
                 claims.stopWaiting();
             }
         }
@@ -234,12 +236,12 @@ final class AdvisoryAcquisition {
         return token != null ? granted(state, session, token, since) : withKey(state, session);
     }
 
-    private boolean free(@Nullable Row row) {
+    private boolean isFree(@Nullable Row row) {
         return row == null || row.owner == null;
     }
 
     /** Whether this claim may take the row without the key: it is free, expired, or already its own. */
-    private boolean open(@Nullable Row row, boolean evenIfFree) {
+    private boolean mayTakeRow(@Nullable Row row, boolean evenIfFree) {
         if (row == null || row.owner == null) {
             return evenIfFree;
         }
@@ -249,17 +251,17 @@ final class AdvisoryAcquisition {
     /** Keeps the key while it waits for the lease of the row's owner to end. */
     private Attempt withKey(ClaimState state, AdvisorySession session) throws SQLException, InterruptedException {
         while (true) {
-            sessions.requireOpen(tried);
+            sessions.requireOpen(operation);
             sessions.limit(session, end);
-            Row row = look(session);
-            if (open(row, true)) {
+            Row row = lookUp(session);
+            if (mayTakeRow(row, true)) {
                 long since = context.nanoTime();
                 Long token = takeRow(dialect.acquireWithKey(session.db()), session);
                 if (token != null) {
                     return granted(state, session, token, since);
                 }
             }
-            long left = patient.left();
+            long left = patienceEnd.left();
             if (left <= 0) {
                 if (dialect.unlock(session.db(), key)) {
                     sessions.giveBack(state, session);
@@ -269,30 +271,31 @@ final class AdvisoryAcquisition {
                 return held(row);
             }
             // Polling also keeps the session from timing out.
-            long rest = row == null ? 0 : TimeUnit.MILLISECONDS.toNanos(row.rest + 1);
+            long remaining = row == null ? 0 : TimeUnit.MILLISECONDS.toNanos(row.remaining + 1);
             long shortest = Math.min(TimeUnit.MILLISECONDS.toNanos(1), left);
-            long longest = Math.min(left, Math.min(GLANCE, TimeUnit.MILLISECONDS.toNanos(lease) / 4));
-            TimeUnit.NANOSECONDS.sleep(Math.max(shortest, Math.min(rest, longest)));
+            long longest = Math.min(left, Math.min(ROW_POLL, TimeUnit.MILLISECONDS.toNanos(lease) / 4));
+            TimeUnit.NANOSECONDS.sleep(Math.max(shortest, Math.min(remaining, longest)));
         }
     }
 
     /** True if the session has the key now. */
     private boolean await(AdvisorySession session, long nanos) throws SQLException, InterruptedException {
         session.db().session.limit(nanos + sessions.callNanos());
-        CompletableFuture<Boolean> had = new CompletableFuture<>();
+        CompletableFuture<Boolean> hasKey = new CompletableFuture<>();
         try {
             sessions.threads().execute(() -> {
                 try {
-                    had.complete(dialect.await(session.db(), key, Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos))));
+                    hasKey.complete(
+                            dialect.await(session.db(), key, Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos))));
                 } catch (Throwable e) {
-                    had.completeExceptionally(e);
+                    hasKey.completeExceptionally(e);
                 }
             });
         } catch (RejectedExecutionException e) {
-            throw Failures.closed(dialect.store(), tried);
+            throw Failures.closed(dialect.store(), operation);
         }
         try {
-            return had.get(nanos + sessions.callNanos(), TimeUnit.NANOSECONDS);
+            return hasKey.get(nanos + sessions.callNanos(), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
             session.abort();
             throw e;
@@ -311,12 +314,12 @@ final class AdvisoryAcquisition {
         return dialect.statements().acquire(session.db(), sql, name, claim.owner(), lease);
     }
 
-    private @Nullable Row look(AdvisorySession session) throws SQLException {
-        Row row = sessions.look(session, tried, name);
-        if (row != null && row.live() && row.rest > row.lease + 1) {
+    private @Nullable Row lookUp(AdvisorySession session) throws SQLException {
+        Row row = sessions.lookUp(session, operation, name);
+        if (row != null && row.live() && row.remaining > row.lease + 1) {
             // More than a lease remains, so the clock was set back. Cut it to one lease.
             dialect.statements().clamp(session.db(), name, String.valueOf(row.owner));
-            return sessions.look(session, tried, name);
+            return sessions.lookUp(session, operation, name);
         }
         return row;
     }
@@ -331,6 +334,6 @@ final class AdvisoryAcquisition {
     }
 
     private static Attempt held(@Nullable Row row) {
-        return Attempt.held(PAUSE, Duration.ofMillis(row != null && row.live() ? row.rest : 0));
+        return Attempt.held(PAUSE, Duration.ofMillis(row != null && row.live() ? row.remaining : 0));
     }
 }

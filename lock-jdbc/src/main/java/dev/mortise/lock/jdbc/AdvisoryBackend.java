@@ -57,7 +57,7 @@ final class AdvisoryBackend implements LockBackend, ServerVersions {
     /** Connects at once, so that what is wrong with the database is found out here. */
     static AdvisoryBackend open(AdvisoryDialect dialect, BackendContext context, int limit) {
         AdvisoryBackend backend = new AdvisoryBackend(dialect, context, limit);
-        backend.rows.opened();
+        backend.rows.connect();
         return backend;
     }
 

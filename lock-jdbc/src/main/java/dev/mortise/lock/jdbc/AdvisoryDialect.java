@@ -28,7 +28,7 @@ interface AdvisoryDialect extends Dialect {
      * the role or the database has it. Committed before anything is locked, because a setting goes with the statement
      * that fails, and the key stays.
      */
-    void settle(PreparedConnection db, long leaseMillis) throws SQLException;
+    void configure(PreparedConnection db, long leaseMillis) throws SQLException;
 
     /**
      * Takes the key if nobody has it, without waiting, and only then tries {@link #acquireWithKey}: judged by what is in
@@ -37,7 +37,7 @@ interface AdvisoryDialect extends Dialect {
     TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis) throws SQLException;
 
     /** Whether the session now has the key, and the token if it has the row as well. */
-    record TakeResult(boolean had, @Nullable Long token) {}
+    record TakeResult(boolean hasKey, @Nullable Long token) {}
 
     /**
      * {@link StatementTexts#acquire} for a session that has the key. It waits for the row if somebody is about to change it, as who gave
@@ -78,12 +78,12 @@ interface AdvisoryDialect extends Dialect {
         if (!leases.isEmpty()) {
             return leases.get(0);
         }
-        Query whether = statements().ended(List.of(grant));
-        return whether != null && !db.query(whether, row -> true).isEmpty() ? 0 : RenewalResult.UNKNOWN;
+        Query endedQuery = statements().ended(List.of(grant));
+        return endedQuery != null && !db.query(endedQuery, row -> true).isEmpty() ? 0 : RenewalResult.UNKNOWN;
     }
 
     /** A lease in milliseconds, 0 if the claim has ended, or less if nothing is known; and whether the key is there. */
-    record RenewalResult(long lease, boolean had) {
+    record RenewalResult(long lease, boolean hasKey) {
         static final long UNKNOWN = -1;
     }
 

@@ -72,7 +72,7 @@ final class AdvisoryRelease {
         AdvisorySession session = state.session();
         try {
             if (session != null) {
-                state.uses(session);
+                state.setBusySession(session);
                 sessions.limit(session, end);
                 if (dialect.unlock(session.db(), dialect.key(StoredLayout.encode(claim.name())))) {
                     state.setSession(null);
@@ -83,7 +83,7 @@ final class AdvisoryRelease {
             System.getLogger(AdvisoryRelease.class.getName())
                     .log(System.Logger.Level.DEBUG, "unlock failed; closing the session", e);
         } finally {
-            state.uses(null);
+            state.setBusySession(null);
             claims.leave(claim, state);
         }
     }
@@ -91,7 +91,7 @@ final class AdvisoryRelease {
     private static boolean takeTurn(ClaimState state, Deadline end) {
         while (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
             // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
-            state.breakOff();
+            state.abortCall();
             if (end.isOver()) {
                 return false;
             }
@@ -112,7 +112,7 @@ final class AdvisoryRelease {
         try {
             if (session != null) {
                 sessions.requireOpen("release " + name);
-                state.uses(session);
+                state.setBusySession(session);
                 sessions.limit(session, end);
                 ReleaseResult released = dialect.release(session.db(), dialect.key(name), name, claim.owner());
                 if (released.unlocked()) {
@@ -127,7 +127,7 @@ final class AdvisoryRelease {
             failure = e;
             effect = dialect.errors().mayHaveTakenEffect(e);
         } finally {
-            state.uses(null);
+            state.setBusySession(null);
             claims.leave(claim, state);
         }
         // Its session is closed, or was lost before.

@@ -28,7 +28,7 @@ import java.util.stream.Collectors;
  */
 final class AdvisoryRenewalBatch {
     /** Renewals of one call that run at once. */
-    private static final int RENEWING = 16;
+    private static final int MAX_PARALLEL = 16;
 
     private final AdvisoryDialect dialect;
     private final BackendContext context;
@@ -76,7 +76,7 @@ final class AdvisoryRenewalBatch {
         if (waiting.size() == 1) {
             work.run();
         } else {
-            together(work, Math.min(RENEWING, waiting.size()), end);
+            runInParallel(work, Math.min(MAX_PARALLEL, waiting.size()), end);
         }
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
@@ -92,7 +92,7 @@ final class AdvisoryRenewalBatch {
     }
 
     /** Runs the work on several threads, and waits until the deadline. Unfinished work continues. */
-    private void together(Runnable work, int width, Deadline end) {
+    private void runInParallel(Runnable work, int width, Deadline end) {
         List<CompletableFuture<?>> all = new ArrayList<>();
         for (int i = 0; i < width; i++) {
             try {
@@ -138,22 +138,22 @@ final class AdvisoryRenewalBatch {
 
     /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */
     RenewalResult renew(ClaimState state, Object key, Grant grant, Deadline end) {
-        String tried = "renew " + StoredLayout.encode(grant.name());
+        String operation = "renew " + StoredLayout.encode(grant.name());
         long lease = Math.max(1, grant.lease().toMillis());
         SQLException last = null;
         int silent = 0;
-        long nap = AdvisorySessions.FIRST_NAP;
+        long delay = AdvisorySessions.FIRST_DELAY;
         do {
             AdvisorySession session = state.session();
             boolean own = session != null;
             boolean known = false;
             RenewalResult kept = new RenewalResult(RenewalResult.UNKNOWN, false);
             try {
-                sessions.requireOpen(tried);
+                sessions.requireOpen(operation);
                 if (session == null) {
                     session = sessions.borrow(lease, end);
                 }
-                state.uses(session);
+                state.setBusySession(session);
                 sessions.limit(session, end);
                 long since = context.nanoTime();
                 kept = own ? dialect.renew(session.db(), key, grant) : renewRow(session, grant);
@@ -162,7 +162,7 @@ final class AdvisoryRenewalBatch {
                     state.confirmed(since, kept.lease(), dialect.guarantees());
                 }
                 if (own) {
-                    if (kept.lease() == 0 || !kept.had()) {
+                    if (kept.lease() == 0 || !kept.hasKey()) {
                         // The session has only one of key and row.
                         state.setSession(null);
                         sessions.discard(session);
@@ -187,13 +187,13 @@ final class AdvisoryRenewalBatch {
                     return kept;
                 }
             } finally {
-                state.uses(null);
+                state.setBusySession(null);
             }
-            end.pauseUninterruptibly(nap);
-            nap = Math.min(2 * nap, AdvisorySessions.LONGEST_NAP);
-        } while (end.left() > Math.min(dialect.errors().leastNanos(), sessions.callNanos() / 2));
+            end.pauseUninterruptibly(delay);
+            delay = Math.min(2 * delay, AdvisorySessions.LONGEST_DELAY);
+        } while (end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2));
         if (last != null) {
-            throw Failures.of(dialect, tried, last, true);
+            throw Failures.of(dialect, operation, last, true);
         }
         return new RenewalResult(RenewalResult.UNKNOWN, false);
     }

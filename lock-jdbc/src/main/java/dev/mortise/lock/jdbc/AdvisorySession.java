@@ -25,13 +25,13 @@ final class AdvisorySession {
         return lease;
     }
 
-    void settle(AdvisoryDialect dialect, long lease) throws SQLException {
-        dialect.settle(db, lease);
+    void configure(AdvisoryDialect dialect, long lease) throws SQLException {
+        dialect.configure(db, lease);
         this.lease = lease;
     }
 
     long age() {
-        return System.nanoTime() - db.used;
+        return System.nanoTime() - db.returnedAt;
     }
 
     /** The client closes an idle session well before the server would. */

@@ -23,14 +23,14 @@ import org.jspecify.annotations.Nullable;
  * or an interrupt that is unknown, so the session is closed.
  */
 final class AdvisorySessions implements SessionSource {
-    static final long FIRST_NAP = TimeUnit.MILLISECONDS.toNanos(5);
-    static final long LONGEST_NAP = TimeUnit.MILLISECONDS.toNanos(200);
+    static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
+    static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(200);
 
     /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
     private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
 
     /** A session that was not used for longer is tried before it is used. */
-    private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
+    private static final long CHECK_AFTER_IDLE = TimeUnit.SECONDS.toNanos(1);
 
     private final Map<PreparedConnection, AdvisorySession> all = new ConcurrentHashMap<>();
 
@@ -41,7 +41,7 @@ final class AdvisorySessions implements SessionSource {
     private final AtomicLong nextSweep = new AtomicLong();
 
     private final ExecutorService threads = Threads.cachedPool("mortise-jdbc-session");
-    private volatile boolean again;
+    private volatile boolean reopening;
     private volatile boolean closed;
     private final AdvisoryDialect dialect;
     private final BackendContext context;
@@ -74,9 +74,9 @@ final class AdvisorySessions implements SessionSource {
     }
 
     @Nullable
-    Row look(AdvisorySession session, String tried, String name) throws SQLException {
-        return StoredLayout.ownRow(
-                session.db().query(dialect.statements().texts().look(), Row::new, name), dialect.store(), tried);
+    Row lookUp(AdvisorySession session, String operation, String name) throws SQLException {
+        return StoredLayout.knownRow(
+                session.db().query(dialect.statements().texts().lookUp(), Row::new, name), dialect.store(), operation);
     }
 
     /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */
@@ -90,8 +90,8 @@ final class AdvisorySessions implements SessionSource {
                 // A quarter at most: if it hangs, there must be time left for a new one.
                 limit(session, end.part(callNanos() / 4));
                 if (lease > 0 && session.lease() != lease) {
-                    session.settle(dialect, lease);
-                } else if (session.age() > FRESH) {
+                    session.configure(dialect, lease);
+                } else if (session.age() > CHECK_AFTER_IDLE) {
                     session.db().session.requireAlive();
                 }
                 return session;
@@ -99,18 +99,18 @@ final class AdvisorySessions implements SessionSource {
                 System.getLogger(AdvisorySessions.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
                 discard(session);
                 // The others were not used for even longer.
-                distrustIdle();
+                discardIdle();
             }
         }
         long settled = lease > 0 ? lease : ROW_SESSION_MILLIS;
         AdvisorySession session =
-                new AdvisorySession(new PreparedConnection(dialect.open(again, limited(end))), settled);
+                new AdvisorySession(new PreparedConnection(dialect.open(reopening, limited(end))), settled);
         all.put(session.db(), session);
         boolean kept = false;
         try {
             limit(session, end);
-            session.settle(dialect, settled);
-            again = true;
+            session.configure(dialect, settled);
+            reopening = true;
             kept = true;
             return session;
         } finally {
@@ -125,7 +125,7 @@ final class AdvisorySessions implements SessionSource {
         long left = limited(end);
         session.db().session.limit(left);
         // Half of it, so that the database gives up, and says so, before we do.
-        session.db().waits = Math.max(1, TimeUnit.NANOSECONDS.toMillis(left / 2));
+        session.db().lockWaitMillis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(left / 2));
     }
 
     private long limited(Deadline end) {
@@ -134,16 +134,16 @@ final class AdvisorySessions implements SessionSource {
 
     void giveBack(ClaimState state, AdvisorySession session) {
         // First, because another call may borrow the session at once.
-        state.uses(null);
+        state.setBusySession(null);
         giveBack(session);
     }
 
     /** A session that has no key. */
     private void giveBack(AdvisorySession session) {
-        session.db().used = System.nanoTime();
+        session.db().returnedAt = System.nanoTime();
         idle.push(session);
         if (closed) {
-            distrustIdle();
+            discardIdle();
         } else {
             sweepIn(session.longestIdle());
         }
@@ -159,7 +159,7 @@ final class AdvisorySessions implements SessionSource {
     }
 
     @Override
-    public void distrustIdle() {
+    public void discardIdle() {
         for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
             discard(session);
         }
@@ -197,16 +197,16 @@ final class AdvisorySessions implements SessionSource {
         return Deadline.after(callNanos());
     }
 
-    void requireOpen(String tried) {
+    void requireOpen(String operation) {
         if (closed) {
-            throw Failures.closed(dialect.store(), tried);
+            throw Failures.closed(dialect.store(), operation);
         }
     }
 
     @Override
     public void close() {
         closed = true;
-        distrustIdle();
+        discardIdle();
         // Calls in progress fail. Held claims keep their rows until they expire.
         all.values().forEach(AdvisorySession::abort);
         all.clear();

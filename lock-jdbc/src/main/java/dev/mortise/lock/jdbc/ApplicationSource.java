@@ -11,10 +11,10 @@ import javax.sql.DataSource;
 /** Connections from the application's DataSource, borrowed on our own threads. Thread-safe. */
 final class ApplicationSource implements ConnectionSource {
     /** A pool that starts lazily needs time for its first connection. */
-    private static final Duration FIRST = Duration.ofSeconds(10);
+    private static final Duration FIRST_BORROW_TIMEOUT = Duration.ofSeconds(10);
 
     /** A DataSource that shares one connection returns it at once. */
-    private static final Duration SECOND = Duration.ofMillis(250);
+    private static final Duration SECOND_BORROW_TIMEOUT = Duration.ofMillis(250);
 
     private static final Pattern SEVERAL_HOSTS = Pattern.compile("jdbc:(mysql|mariadb):[\\w:]*//[^/?]*,.*");
 
@@ -27,7 +27,7 @@ final class ApplicationSource implements ConnectionSource {
     /** Connects at once, to learn which database it is. */
     ApplicationSource(DataSource dataSource, Duration callTimeout) {
         this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
-        try (Connection connection = connect(Math.max(FIRST.toNanos(), callTimeout.toNanos()))) {
+        try (Connection connection = connect(Math.max(FIRST_BORROW_TIMEOUT.toNanos(), callTimeout.toNanos()))) {
             if (SEVERAL_HOSTS
                     .matcher(String.valueOf(connection.getMetaData().getURL()))
                     .matches()) {
@@ -57,7 +57,7 @@ final class ApplicationSource implements ConnectionSource {
     }
 
     @Override
-    public boolean own() {
+    public boolean ownsConnections() {
         return false;
     }
 
@@ -89,7 +89,7 @@ final class ApplicationSource implements ConnectionSource {
         if (physical == null) {
             return false;
         }
-        try (Connection other = connect(SECOND.toNanos())) {
+        try (Connection other = connect(SECOND_BORROW_TIMEOUT.toNanos())) {
             Object second = Drivers.physical(other);
             return second != physical;
         } catch (SQLException e) {

@@ -5,7 +5,7 @@ import java.sql.SQLException;
 /** Sessions on the application's connections, each given back after one call. */
 final class BorrowedSessions implements SessionSource {
     private final SessionFactory factory;
-    private volatile boolean again;
+    private volatile boolean reopening;
 
     BorrowedSessions(SessionFactory factory) {
         this.factory = factory;
@@ -13,8 +13,8 @@ final class BorrowedSessions implements SessionSource {
 
     @Override
     public PreparedConnection borrow(long nanos) throws SQLException {
-        PreparedConnection db = new PreparedConnection(factory.open(again, nanos));
-        again = true;
+        PreparedConnection db = new PreparedConnection(factory.open(reopening, nanos));
+        reopening = true;
         return db;
     }
 

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * What this client knows about one advisory claim. Calls for the claim take turns; every method except {@link
- * #breakOff} requires the turn.
+ * #abortCall} requires the turn.
  */
 final class ClaimState {
     private final ReentrantLock turn = new ReentrantLock(true);
@@ -87,12 +87,12 @@ final class ClaimState {
         return granted && certainEnd.isOver();
     }
 
-    synchronized void uses(@Nullable AdvisorySession session) {
+    synchronized void setBusySession(@Nullable AdvisorySession session) {
         busy = session;
     }
 
     /** Aborts the session of the call in progress, and no other. */
-    synchronized void breakOff() {
+    synchronized void abortCall() {
         if (busy != null) {
             busy.abort();
         }

@@ -9,12 +9,12 @@ import org.jspecify.annotations.Nullable;
 /** This client's claims that have a session, and the limits on how many may hold a session or wait at the server. Thread-safe. */
 final class Claims {
     /** How many acquires may wait in the server's queue. Others poll. */
-    static final int WAITING = 8;
+    static final int MAX_WAITERS = 8;
 
     /** One for each claim and each wait; the sessions of claims are no more than these. */
     private final Semaphore permits;
 
-    private final Semaphore queue = new Semaphore(WAITING);
+    private final Semaphore queue = new Semaphore(MAX_WAITERS);
 
     /** The claims that this client has, or is about to. */
     private final Map<Claim, ClaimState> states = new ConcurrentHashMap<>();

@@ -10,7 +10,7 @@ interface ConnectionSource {
     String store();
 
     /** Whether connections are ours, with settings of our own. */
-    boolean own();
+    boolean ownsConnections();
 
     Connection connect(long nanos) throws SQLException;
 

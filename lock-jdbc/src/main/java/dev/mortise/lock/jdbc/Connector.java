@@ -37,7 +37,7 @@ final class Connector {
     }
 
     /** Bounds the threads that wait for a pool without a timeout. */
-    private static final int MOST_ATTEMPTS = 32;
+    private static final int MAX_ATTEMPTS = 32;
 
     /** A pool may be stuck validating a dropped connection, while it could give another. */
     private static final int ATTEMPTS_PER_BORROW = 4;
@@ -52,13 +52,13 @@ final class Connector {
             });
 
     /** Longer than it takes a caller that was told of the silence to ask again; an idle connection is not trusted for longer either. */
-    static final Duration SOON = Duration.ofSeconds(1);
+    static final Duration KEEP_LATE = Duration.ofSeconds(1);
 
-    private final long kept;
+    private final long keepLateNanos;
     private final int attemptsPerCall;
-    private final String silence;
+    private final String timeoutMessage;
     private final String advice;
-    private final Semaphore attempts = new Semaphore(MOST_ATTEMPTS);
+    private final Semaphore attempts = new Semaphore(MAX_ATTEMPTS);
 
     /** Those who wait, in the order of their coming. */
     private final Deque<CompletableFuture<Connection>> callers = new ArrayDeque<>();
@@ -66,25 +66,25 @@ final class Connector {
     /** Connections for which nobody waited. */
     private final Deque<Connection> late = new ArrayDeque<>();
 
-    /** For a driver. A connection that came too late waits for a call for {@code kept}, and is then closed. */
-    Connector(Duration kept) {
+    /** For a driver. A connection that came too late waits for a call for {@code keepLateNanos}, and is then closed. */
+    Connector(Duration keepLateNanos) {
         this(
-                kept,
+                keepLateNanos,
                 1,
                 "the server did not answer",
                 "check that the server runs, and that no firewall blocks the connection");
     }
 
-    private Connector(Duration kept, int attemptsPerCall, String silence, String advice) {
-        this.kept = kept.toNanos();
+    private Connector(Duration keepLateNanos, int attemptsPerCall, String timeoutMessage, String advice) {
+        this.keepLateNanos = keepLateNanos.toNanos();
         this.attemptsPerCall = attemptsPerCall;
-        this.silence = silence;
+        this.timeoutMessage = timeoutMessage;
         this.advice = advice;
     }
 
     /** For a pool. The arguments describe a timeout. */
-    static Connector forPool(String silence, String advice) {
-        return new Connector(Duration.ZERO, ATTEMPTS_PER_BORROW, silence, advice);
+    static Connector forPool(String timeoutMessage, String advice) {
+        return new Connector(Duration.ZERO, ATTEMPTS_PER_BORROW, timeoutMessage, advice);
     }
 
     Connection connect(Driver driver, String url, Properties properties, long nanos) throws SQLException {
@@ -120,8 +120,8 @@ final class Connector {
                         .await(caller);
             } while (!caller.isDone() && !end.isOver());
             if (!caller.isDone()) {
-                caller.completeExceptionally(
-                        new Timeout(silence + " within " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", advice));
+                caller.completeExceptionally(new Timeout(
+                        timeoutMessage + " within " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", advice));
             }
             return Objects.requireNonNull(end.await(caller));
         } catch (ExecutionException e) {
@@ -178,7 +178,7 @@ final class Connector {
             }
             late.add(connection);
         }
-        TimeUnit.NANOSECONDS.sleep(kept);
+        TimeUnit.NANOSECONDS.sleep(keepLateNanos);
         synchronized (this) {
             if (!late.remove(connection)) {
                 return;

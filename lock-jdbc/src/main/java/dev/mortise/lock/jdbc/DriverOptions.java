@@ -20,7 +20,7 @@ import java.util.stream.Stream;
 /** Reads the driver's options behind the ? of a URL. Errors show no value, because a driver's own would show the URL. */
 final class DriverOptions {
     /** A misspelling of one of these would silently select another table or strategy. */
-    private static final List<String> OURS = Stream.concat(
+    private static final List<String> MORTISE_OPTIONS = Stream.concat(
                     Stream.of(
                             "strategy",
                             "schema",
@@ -85,7 +85,7 @@ final class DriverOptions {
             throw new IllegalArgumentException(
                     unknown + ", and has no value; a password with & in it belongs in the option password");
         }
-        for (String ours : OURS) {
+        for (String ours : MORTISE_OPTIONS) {
             if (distance(name, ours) <= (ours.length() > 5 ? 2 : 1)) {
                 throw new IllegalArgumentException(unknown + " or to this store; did you mean " + ours + "?");
             }

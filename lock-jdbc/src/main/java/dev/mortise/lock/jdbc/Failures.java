@@ -12,12 +12,12 @@ final class Failures {
     private Failures() {}
 
     /** A failed statement or connection attempt. */
-    static LockStoreException of(Dialect dialect, String tried, SQLException error, boolean effect) {
+    static LockStoreException of(Dialect dialect, String operation, SQLException error, boolean effect) {
         SqlErrors errors = dialect.errors();
         StoreFailure failure = isTransient(errors, error)
-                ? StoreFailure.unavailable(errors.what(error), errors.advice(error), effect, error)
-                : new StoreFailure(errors.what(error), errors.advice(error), effect, error);
-        return failure.toException(dialect.store(), tried);
+                ? StoreFailure.unavailable(errors.describe(error), errors.advice(error), effect, error)
+                : new StoreFailure(errors.describe(error), errors.advice(error), effect, error);
+        return failure.toException(dialect.store(), operation);
     }
 
     private static boolean isTransient(SqlErrors errors, SQLException error) {
@@ -35,11 +35,11 @@ final class Failures {
     }
 
     /** A timeout inside the client, such as a wait for a free connection. */
-    static LockStoreException timeout(String store, String tried, String what, String advice, boolean effect) {
-        return StoreFailure.unavailable(what, advice, effect, null).toException(store, tried);
+    static LockStoreException timeout(String store, String operation, String what, String advice, boolean effect) {
+        return StoreFailure.unavailable(what, advice, effect, null).toException(store, operation);
     }
 
-    static LockStoreException closed(String store, String tried) {
-        return StoreFailure.closed().toException(store, tried);
+    static LockStoreException closed(String store, String operation) {
+        return StoreFailure.closed().toException(store, operation);
     }
 }

@@ -32,7 +32,7 @@ final class H2Dialect extends ServerDialect {
             throw new IllegalArgumentException("schema must be a name of 1 to 256 characters");
         }
         // Backticks allow a reserved word, and leave the case to the database.
-        String name = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
+        String name = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
         // Names without quotes, in upper or lower case as the database has it.
         table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + "." + name;
         statements = new H2Statements(table);
@@ -65,18 +65,18 @@ final class H2Dialect extends ServerDialect {
 
     /** As for the others, in threads that are not interrupted. */
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
+    public Session open(boolean reopening, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
         H2Session session = session(source.connect(nanos));
         boolean kept = false;
         try {
-            session.left = Math.max(1, end - System.nanoTime());
+            session.nanosLeft = Math.max(1, end - System.nanoTime());
             session.run(() -> {
-                if (!source.own()) {
+                if (!source.ownsConnections()) {
                     session.borrow();
                 }
-                if (!again || source.own()) {
-                    probe(session.connection, again, end);
+                if (!reopening || source.ownsConnections()) {
+                    probe(session.connection, reopening, end);
                 }
                 return true;
             });
@@ -90,7 +90,7 @@ final class H2Dialect extends ServerDialect {
     }
 
     @Override
-    void probe(Connection connection, boolean again, long end) throws SQLException {
+    void probe(Connection connection, boolean reopening, long end) throws SQLException {
         String product = connection.getMetaData().getDatabaseProductName();
         int version = connection.getMetaData().getDatabaseMajorVersion() * 100
                 + connection.getMetaData().getDatabaseMinorVersion();
@@ -121,8 +121,8 @@ final class H2Dialect extends ServerDialect {
         if (connection.isReadOnly()) {
             throw new Refusal("this database is read-only", "use a writable database", null);
         }
-        if (!usable(connection)) {
-            if (again) {
+        if (!checkTable(connection)) {
+            if (reopening) {
                 throw new Refusal(
                         "the table " + table + " was dropped while it was in use",
                         "restore it, or stop all programs that use it first",
@@ -133,7 +133,7 @@ final class H2Dialect extends ServerDialect {
     }
 
     /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
-    private boolean usable(Connection connection) throws SQLException {
+    private boolean checkTable(Connection connection) throws SQLException {
         try (var statement = connection.prepareStatement(statements.texts().release());
                 var claim = connection.prepareStatement(statements.texts().acquire())) {
             // No lock has this name: nothing is changed. The other one needs the rights to be compiled.
@@ -161,6 +161,6 @@ final class H2Dialect extends ServerDialect {
                             null)
                     : e;
         }
-        usable(connection);
+        checkTable(connection);
     }
 }

@@ -45,7 +45,7 @@ final class H2Errors implements SqlErrors {
     }
 
     @Override
-    public long leastNanos() {
+    public long minRetryNanos() {
         return TimeUnit.MILLISECONDS.toNanos(300);
     }
 
@@ -63,7 +63,7 @@ final class H2Errors implements SqlErrors {
     }
 
     @Override
-    public String what(SQLException e) {
+    public String describe(SQLException e) {
         return switch (e.getErrorCode()) {
             case 50200, DUPLICATE -> "another transaction kept the row locked for too long";
             case 40001, 90131 -> "repeated conflicts with other transactions";

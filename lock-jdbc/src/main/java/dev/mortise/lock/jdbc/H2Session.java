@@ -27,16 +27,16 @@ final class H2Session extends ServerSession {
     private static final String ISOLATE = "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL ";
 
     /** How long what follows may take. */
-    long left = 1;
+    long nanosLeft = 1;
 
     /** How long a statement waits for a row, in milliseconds; 0 if that is not known. */
-    private int waits;
+    private int lockTimeout;
 
     /** As it was when it was borrowed; negative if unknown. */
-    private int waited = -1;
+    private int originalLockTimeout = -1;
 
     private String level = "";
-    private boolean hangs;
+    private boolean timedOut;
 
     /** Orders the close after a call that has timed out, which would otherwise use a returned connection. */
     private final Object turn = new Object();
@@ -50,7 +50,7 @@ final class H2Session extends ServerSession {
     @Override
     public <T> T run(Callable<T> call) throws SQLException {
         try {
-            return shielded(left, () -> {
+            return runUninterrupted(nanosLeft, () -> {
                 synchronized (turn) {
                     if (closed) {
                         throw new SQLException("the session is closed", "08003");
@@ -59,7 +59,7 @@ final class H2Session extends ServerSession {
                 }
             });
         } catch (SQLException e) {
-            hangs = e.getCause() instanceof TimeoutException;
+            timedOut = e.getCause() instanceof TimeoutException;
             throw e;
         }
     }
@@ -73,7 +73,7 @@ final class H2Session extends ServerSession {
             if (row.getBoolean(1)) {
                 throw transactionOpen(null);
             }
-            waited = row.getInt(2);
+            originalLockTimeout = row.getInt(2);
             level = row.getString(3);
         }
     }
@@ -88,24 +88,24 @@ final class H2Session extends ServerSession {
 
     @Override
     void restore() throws SQLException {
-        if (waited >= 0 && waits != 0) {
-            waitFor(waited);
+        if (originalLockTimeout >= 0 && lockTimeout != 0) {
+            setLockTimeout(originalLockTimeout);
         }
         super.restore();
     }
 
     @Override
     public void limit(long nanos) throws SQLException {
-        left = nanos;
+        nanosLeft = nanos;
         // Half of it at most, so that the database gives a wait up, and says so, before we do.
         int millis = (int) Long.highestOneBit(Math.max(1, Math.min(TableConnections.LONGEST_WAIT, nanos / 2_000_000)));
-        if (millis != waits) {
-            waits = millis;
-            run(() -> waitFor(millis));
+        if (millis != lockTimeout) {
+            lockTimeout = millis;
+            run(() -> setLockTimeout(millis));
         }
     }
 
-    private boolean waitFor(int millis) throws SQLException {
+    private boolean setLockTimeout(int millis) throws SQLException {
         execute("SET LOCK_TIMEOUT " + millis);
         return true;
     }
@@ -133,8 +133,8 @@ final class H2Session extends ServerSession {
             }
         });
         try {
-            if (!hangs) {
-                shielded(TimeUnit.SECONDS.toNanos(3), closing::get);
+            if (!timedOut) {
+                runUninterrupted(TimeUnit.SECONDS.toNanos(3), closing::get);
             }
         } catch (SQLException e) {
             System.getLogger(H2Session.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
@@ -146,7 +146,7 @@ final class H2Session extends ServerSession {
      *
      * @throws SQLException also if it is not through by then: it then goes on for itself
      */
-    private static <T> T shielded(long nanos, Callable<T> call) throws SQLException {
+    private static <T> T runUninterrupted(long nanos, Callable<T> call) throws SQLException {
         Future<T> future = THREADS.submit(call);
         long end = System.nanoTime() + nanos;
         boolean interrupted = false;

@@ -8,7 +8,7 @@ import java.util.List;
 
 /** H2's statements for one lock table. */
 final class H2Statements implements LockStatements {
-    private static final String OURS = StoredLayout.isLockRow("l.");
+    private static final String KNOWN_ROW = StoredLayout.isLockRow("l.");
 
     /** Rounded down. */
     private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
@@ -26,36 +26,38 @@ final class H2Statements implements LockStatements {
         String acquire = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
                 + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
                 + " CAST(? AS VARCHAR(128)) AS o, CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
-                + " WHEN MATCHED AND " + OURS + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = q.o)"
+                + " WHEN MATCHED AND " + KNOWN_ROW + " AND (l.owner IS NULL OR l.until_ms <= " + NOW
+                + " OR l.owner = q.o)"
                 + " THEN UPDATE SET token = CASE WHEN l.owner = q.o AND l.until_ms > " + NOW + " THEN l.token"
                 + " ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
                 + " strategy = '" + TABLE + "', owner = q.o, lease_ms = q.ms, until_ms = " + until("q.ms")
                 + " WHEN NOT MATCHED THEN INSERT (name, format, strategy, token, owner, lease_ms, until_ms)"
                 + " VALUES (q.n, " + FORMAT + ", '" + TABLE + "', " + MICROS + ", q.o, q.ms, " + until("q.ms") + "))";
-        String look = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
+        String lookUp = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
                 + " WHERE name = ?";
         // The grants in the outer loop, and their rows by key.
         renew = "SELECT name, owner, token, lease_ms FROM FINAL TABLE (MERGE INTO " + table + " l USING (SELECT * FROM"
                 + " UNNEST(CAST(? AS VARCHAR(1536) ARRAY), CAST(? AS VARCHAR(128) ARRAY), CAST(? AS BIGINT ARRAY))"
                 + " AS a(n, o, t)) q ON l.name = q.n AND l.owner = q.o AND l.token = q.t"
-                + " WHEN MATCHED AND " + OURS + " AND l.until_ms > " + NOW + " THEN UPDATE SET until_ms = "
+                + " WHEN MATCHED AND " + KNOWN_ROW + " AND l.until_ms > " + NOW + " THEN UPDATE SET until_ms = "
                 + until("l.lease_ms") + ")";
         String release = "SELECT CASE WHEN until_ms > " + NOW + " THEN 1 ELSE 0 END FROM FINAL TABLE (UPDATE " + table
-                + " l SET owner = NULL WHERE l.name = ? AND l.owner = ? AND " + OURS + ")";
+                + " l SET owner = NULL WHERE l.name = ? AND l.owner = ? AND " + KNOWN_ROW + ")";
         String adopt = "SELECT token FROM FINAL TABLE (MERGE INTO " + table
                 + " l USING (SELECT CAST(? AS VARCHAR(1536)) AS n,"
                 + " CAST(? AS VARCHAR(128)) AS held, CAST(? AS BIGINT) AS t, CAST(? AS VARCHAR(128)) AS heir,"
                 + " CAST(? AS BIGINT) AS ms) q ON l.name = q.n"
-                + " WHEN MATCHED AND " + OURS + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir)"
+                + " WHEN MATCHED AND " + KNOWN_ROW + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir)"
                 + " AND l.until_ms > " + NOW + " THEN UPDATE SET"
                 + " token = CASE WHEN l.owner = q.heir THEN l.token ELSE GREATEST(l.token + 1, " + MICROS + ") END,"
                 + " owner = q.heir, lease_ms = q.ms, until_ms = " + until("q.ms") + ")";
         String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
-                + " WHERE l.name = ? AND l.owner = ? AND " + OURS + " AND l.until_ms > " + until("l.lease_ms") + ")";
+                + " WHERE l.name = ? AND l.owner = ? AND " + KNOWN_ROW + " AND l.until_ms > " + until("l.lease_ms")
+                + ")";
         // As bytes, because the database may have a collation. Some compatibility modes have no LIMIT.
         Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
         texts = new StatementTexts(
-                acquire, look, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
+                acquire, lookUp, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
     }
 
     @Override
@@ -75,12 +77,12 @@ final class H2Statements implements LockStatements {
 
     /** A row that somebody keeps locked makes the whole statement fail. */
     @Override
-    public boolean silenceMeansEnded() {
+    public boolean omitsEndedClaims() {
         return true;
     }
 
     @Override
-    public int largestBatch() {
+    public int maxBatchSize() {
         return 1024;
     }
 }

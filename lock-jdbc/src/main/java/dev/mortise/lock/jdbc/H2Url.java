@@ -50,11 +50,11 @@ final class H2Url implements ConnectionSource {
             properties.setProperty(
                     "NETWORK_TIMEOUT", String.valueOf(Math.min(Integer.MAX_VALUE, 1000 + callTimeout.toMillis())));
         }
-        uri.user().ifPresent(user -> once(upper, "USER", user));
-        uri.password().ifPresent(password -> once(upper, "PASSWORD", password));
+        uri.user().ifPresent(user -> setOnce(upper, "USER", user));
+        uri.password().ifPresent(password -> setOnce(upper, "PASSWORD", password));
     }
 
-    private void once(String upper, String name, String value) {
+    private void setOnce(String upper, String name, String value) {
         if (upper.replace(" ", "").contains(";" + name + "=")
                 && !(url + ";").contains(";" + name + "=" + value + ";")) {
             throw new IllegalArgumentException(
@@ -69,7 +69,7 @@ final class H2Url implements ConnectionSource {
     }
 
     @Override
-    public boolean own() {
+    public boolean ownsConnections() {
         return true;
     }
 
@@ -84,12 +84,12 @@ final class H2Url implements ConnectionSource {
         } catch (Refusal e) {
             throw e;
         } catch (SQLException e) {
-            throw failed(e);
+            throw explainFailure(e);
         }
     }
 
     /** The driver shows the URL, in which there may be a password. */
-    private static SQLException failed(SQLException e) {
+    private static SQLException explainFailure(SQLException e) {
         return switch (e.getErrorCode()) {
             case 28000 ->
                 new Refusal(

@@ -30,15 +30,15 @@ abstract class InnoDbDialect extends ServerDialect {
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     /** Between the statements of a request. */
-    static final String NEXT = ";\n";
+    static final String SEPARATOR = ";\n";
 
     private final Guarantees whenDurable;
-    private final Guarantees whenNot;
+    private final Guarantees whenNotDurable;
 
     /** The database of the table; null for the one that the first connection has. Always the same from then on. */
     private volatile @Nullable String database;
 
-    private volatile @Nullable MariaDbStatements texts;
+    private volatile @Nullable MariaDbStatements statements;
     private final AbandonedSessions abandoned = new AbandonedSessions();
 
     /** The strategy {@code table}. */
@@ -53,10 +53,10 @@ abstract class InnoDbDialect extends ServerDialect {
             LockTable lockTable,
             String strategy,
             Guarantees whenDurable,
-            Guarantees whenNot) {
+            Guarantees whenNotDurable) {
         super(source, lockTable, strategy);
         this.whenDurable = whenDurable;
-        this.whenNot = whenNot;
+        this.whenNotDurable = whenNotDurable;
         this.database = database;
         if (database != null && (database.isEmpty() || database.length() > 64 || database.indexOf('\0') >= 0)) {
             throw new IllegalArgumentException("the database must have a name of 1 to 64 characters: " + database);
@@ -68,18 +68,18 @@ abstract class InnoDbDialect extends ServerDialect {
         return Objects.requireNonNull(database, "not open");
     }
 
-    final MariaDbStatements texts() {
-        return Objects.requireNonNull(texts, "not open");
+    final MariaDbStatements mariaDbStatements() {
+        return Objects.requireNonNull(statements, "not open");
     }
 
     @Override
     public Guarantees guarantees() {
-        return isDurable() ? whenDurable : whenNot;
+        return isDurable() ? whenDurable : whenNotDurable;
     }
 
     /** The table's name, which includes its database once that is known. */
     final String tableInMessages() {
-        MariaDbStatements sql = texts;
+        MariaDbStatements sql = statements;
         return sql == null ? lockTable.name() : sql.table;
     }
 
@@ -98,7 +98,7 @@ abstract class InnoDbDialect extends ServerDialect {
     private void requireReadsOnPrimary(Connection connection, @Nullable String primary, long end) throws SQLException {
         String sql = MariaDbStatements.onPrimary("SELECT @@server_id AS id");
         try (Statement statement = connection.createStatement();
-                ResultSet row = query(statement, source.own() ? sql : limited(sql, millis(end)))) {
+                ResultSet row = query(statement, source.ownsConnections() ? sql : limited(sql, millis(end)))) {
             if (row.next() && primary != null && !primary.equals(row.getString(1))) {
                 throw new Refusal(
                         "a proxy sends SELECT … FOR UPDATE to another server than the writes",
@@ -114,38 +114,41 @@ abstract class InnoDbDialect extends ServerDialect {
     }
 
     @Override
-    final void probe(Connection connection, boolean again, long end) throws SQLException {
-        Map<String, String> is = checkServer(connection, end);
-        if (source.own()) {
-            settle(connection, is);
+    final void probe(Connection connection, boolean reopening, long end) throws SQLException {
+        Map<String, String> variables = checkServer(connection, end);
+        if (source.ownsConnections()) {
+            configure(connection, variables);
         }
-        if (!again) {
-            requireReadsOnPrimary(connection, is.get("SERVER_ID"), end);
+        if (!reopening) {
+            requireReadsOnPrimary(connection, variables.get("SERVER_ID"), end);
         }
-        boolean flushes = Set.of("1", "3").contains(is.getOrDefault("INNODB_FLUSH_LOG_AT_TRX_COMMIT", "1"))
-                && !off(is, "INNODB_DOUBLEWRITE")
+        boolean flushes = Set.of("1", "3").contains(variables.getOrDefault("INNODB_FLUSH_LOG_AT_TRX_COMMIT", "1"))
+                && !isOff(variables, "INNODB_DOUBLEWRITE")
                 && !Set.of("nosync", "littlesync")
-                        .contains(is.getOrDefault("INNODB_FLUSH_METHOD", "").toLowerCase(Locale.ROOT))
-                && !on(is, "DEBUG_NO_SYNC");
+                        .contains(variables
+                                .getOrDefault("INNODB_FLUSH_METHOD", "")
+                                .toLowerCase(Locale.ROOT))
+                && !isOn(variables, "DEBUG_NO_SYNC");
         // What the binary log lacks after a crash of the machine is undone.
-        boolean logs = !on(is, "LOG_BIN") || is.getOrDefault("SYNC_BINLOG", "0").equals("1");
-        declare(
+        boolean logs = !isOn(variables, "LOG_BIN")
+                || variables.getOrDefault("SYNC_BINLOG", "0").equals("1");
+        recordDurability(
                 flushes && logs,
-                again,
+                reopening,
                 "innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite"
                         + " is off, or there is a binary log and sync_binlog is not 1");
-        if (texts == null) {
-            String found = database == null ? is.get("DATABASE") : database;
+        if (statements == null) {
+            String found = database == null ? variables.get("DATABASE") : database;
             if (found == null || found.equals("null")) {
                 throw new Refusal("no database is selected", "specify the database for the lock table", null);
             }
             database = found;
-            texts = new MariaDbStatements(
+            statements = new MariaDbStatements(
                     found, lockTable.name(), strategy(), product().equals("MySQL"));
         }
-        MariaDbStatements sql = texts();
-        if (!usable(connection, end)) {
-            if (again) {
+        MariaDbStatements sql = mariaDbStatements();
+        if (!checkTable(connection, end)) {
+            if (reopening) {
                 throw new Refusal(
                         "the table " + sql.table + " was dropped while it was in use",
                         "restore it, or stop all programs that use it first",
@@ -156,43 +159,45 @@ abstract class InnoDbDialect extends ServerDialect {
     }
 
     /** Whatever the server or the URL has the driver set, each statement commits by itself, under READ COMMITTED. */
-    abstract void settle(Connection connection, Map<String, String> is) throws SQLException;
+    abstract void configure(Connection connection, Map<String, String> variables) throws SQLException;
 
     /** The checks that hold for MySQL too. */
-    static void requireSettings(Map<String, String> is) throws Refusal {
-        if (on(is, "WSREP_ON")) {
+    static void requireSettings(Map<String, String> variables) throws Refusal {
+        if (isOn(variables, "WSREP_ON")) {
             throw new Refusal(
                     "this server is a node of a Galera cluster, where each node has its own clock and"
                             + " session locks, and accepts writes independently",
                     "use a server that is not part of one",
                     null);
         }
-        if (!off(is, "READ_ONLY") || on(is, "INNODB_READ_ONLY")) {
+        if (!isOff(variables, "READ_ONLY") || isOn(variables, "INNODB_READ_ONLY")) {
             throw Refusal.temporary(
                     "this server is read-only, like a replica, and can neither grant locks nor report their holders",
                     "connect to the primary",
                     null);
         }
-        if (on(is, "SLAVE_RUNNING") || !is.getOrDefault("SLAVES_RUNNING", "0").equals("0")) {
+        if (isOn(variables, "SLAVE_RUNNING")
+                || !variables.getOrDefault("SLAVES_RUNNING", "0").equals("0")) {
             throw Refusal.temporary(
                     "this server is a replica, and locks acquired here do not exclude clients of the primary",
                     "connect to the primary",
                     null);
         }
-        if (on(is, "TX_READ_ONLY") || on(is, "TRANSACTION_READ_ONLY")) {
+        if (isOn(variables, "TX_READ_ONLY") || isOn(variables, "TRANSACTION_READ_ONLY")) {
             throw new Refusal(
                     "transactions are read-only here",
                     "set tx_read_only or transaction_read_only to 0, or use a writable DataSource",
                     null);
         }
-        if (is.containsKey("BEFORE") && is.get("BEFORE").equals(is.get("AFTER"))) {
+        if (variables.containsKey("BEFORE") && variables.get("BEFORE").equals(variables.get("AFTER"))) {
             throw new Refusal(
                     "the server runs with sysdate-is-now, so statements use a time that a session can"
                             + " override instead of the server's clock",
                     "start the server without sysdate-is-now",
                     null);
         }
-        if (on(is, "LOG_BIN") && is.getOrDefault("BINLOG_FORMAT", "").equals("STATEMENT")) {
+        if (isOn(variables, "LOG_BIN")
+                && variables.getOrDefault("BINLOG_FORMAT", "").equals("STATEMENT")) {
             throw new Refusal(
                     "the binary log cannot record writes made under READ COMMITTED (binlog_format = STATEMENT)",
                     "SET GLOBAL binlog_format = 'MIXED', or 'ROW'",
@@ -200,17 +205,18 @@ abstract class InnoDbDialect extends ServerDialect {
         }
     }
 
-    static boolean on(Map<String, String> is, String variable) {
-        return Set.of("ON", "1", "YES").contains(is.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
+    static boolean isOn(Map<String, String> variables, String variable) {
+        return Set.of("ON", "1", "YES")
+                .contains(variables.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
     }
 
-    private static boolean off(Map<String, String> is, String variable) {
+    private static boolean isOff(Map<String, String> variables, String variable) {
         return Set.of("OFF", "0", "NO", "")
-                .contains(is.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
+                .contains(variables.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
     }
 
     /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
-    private boolean usable(Connection connection, long end) throws SQLException {
+    private boolean checkTable(Connection connection, long end) throws SQLException {
         // No lock has this name: nothing is changed.
         try (PreparedStatement statement =
                 connection.prepareStatement(limited(statements().texts().release(), millis(end)))) {
@@ -239,7 +245,7 @@ abstract class InnoDbDialect extends ServerDialect {
                             null)
                     : e;
         }
-        usable(connection, end);
+        checkTable(connection, end);
     }
 
     /** The statement with a time limit and our settings, where its text can carry them. */

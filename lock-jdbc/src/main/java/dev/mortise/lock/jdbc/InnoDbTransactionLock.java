@@ -62,14 +62,13 @@ final class InnoDbTransactionLock {
                 // back one of their transactions, in which there was nothing yet.
                 boolean deadlock = first && e.getErrorCode() == DEADLOCK;
                 if (e.getErrorCode() != LOCK_TIMEOUT && e.getErrorCode() != NOWAIT && !deadlock) {
-                    throw explained(
-                            e, e.getErrorCode() == NO_TABLE, mysql ? MySqlDialect.MYSQL_DDL : MariaDbDialect.DDL);
+                    throw explained(e, e.getErrorCode() == NO_TABLE, mysql ? MySqlDialect.DDL : MariaDbDialect.DDL);
                 }
                 waited &= !deadlock;
             }
             try {
                 if (left(end) <= 0) {
-                    undoNothing();
+                    rollBackIfFirst();
                     return false;
                 }
                 if (Thread.interrupted()) {
@@ -79,7 +78,7 @@ final class InnoDbTransactionLock {
                     pause(end);
                 }
             } catch (InterruptedException e) {
-                undoNothing();
+                rollBackIfFirst();
                 throw e;
             }
         }
@@ -104,7 +103,7 @@ final class InnoDbTransactionLock {
                     return;
                 }
                 // Gives up the gap lock.
-                undoNothing();
+                rollBackIfFirst();
             }
             run(UPSERT);
         } finally {
@@ -127,7 +126,7 @@ final class InnoDbTransactionLock {
     }
 
     /** So that there is no transaction, as before, and the next try is the first statement again. */
-    private void undoNothing() throws SQLException {
+    private void rollBackIfFirst() throws SQLException {
         if (first) {
             execute(transaction, "ROLLBACK");
         }

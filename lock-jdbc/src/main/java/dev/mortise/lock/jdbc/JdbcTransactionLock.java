@@ -197,7 +197,7 @@ public final class JdbcTransactionLock {
     }
 
     /** Databases that call themselves PostgreSQL have these functions and lock nothing; a replica locks for itself. */
-    private static final String FIT = "version() LIKE 'PostgreSQL %' AND NOT pg_is_in_recovery()"
+    private static final String IS_SUPPORTED = "version() LIKE 'PostgreSQL %' AND NOT pg_is_in_recovery()"
             + " AND current_setting('transaction_isolation') LIKE 'read %committed'";
 
     /**
@@ -207,7 +207,7 @@ public final class JdbcTransactionLock {
     private static final String TRY = "SELECT version(), pg_is_in_recovery(), current_setting('transaction_isolation'),"
             + " current_setting('lock_timeout'), current_setting('statement_timeout'),"
             + " (2000 * extract(epoch FROM current_setting('deadlock_timeout')::interval))::bigint,"
-            + " CASE WHEN " + FIT + " THEN pg_try_advisory_xact_lock(?, ?) ELSE false END";
+            + " CASE WHEN " + IS_SUPPORTED + " THEN pg_try_advisory_xact_lock(?, ?) ELSE false END";
 
     private static boolean postgres(Connection transaction, String name, long end)
             throws SQLException, InterruptedException {
@@ -312,8 +312,8 @@ public final class JdbcTransactionLock {
         } catch (Throwable e) {
             try {
                 execute(transaction, "SET LOCK_TIMEOUT " + lockTimeout);
-            } catch (SQLException again) {
-                e.addSuppressed(again);
+            } catch (SQLException reopening) {
+                e.addSuppressed(reopening);
             }
             throw e;
         }

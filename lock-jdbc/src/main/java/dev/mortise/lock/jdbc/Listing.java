@@ -8,7 +8,7 @@ import java.util.Map;
 /**
  * The query for the held locks with a prefix. It compares a range of names, so no character of the prefix is special.
  *
- * @param query in: the first name, the exclusive end, the limit. Out: as {@link StatementTexts#look}, then the name
+ * @param query in: the first name, the exclusive end, the limit. Out: as {@link StatementTexts#lookUp}, then the name
  */
 record Listing(String query) {
     /**

@@ -73,7 +73,7 @@ interface LockStatements {
      * Whether a claim that {@link #renew} says nothing of has ended. If not, somebody else has its row locked, and nothing
      * is known of it.
      */
-    boolean silenceMeansEnded();
+    boolean omitsEndedClaims();
 
     /**
      * Which of the claims that {@link #renew} says nothing of have ended, where only another statement can tell. Out: as
@@ -84,7 +84,7 @@ interface LockStatements {
     }
 
     /** How many claims one statement may renew: a power of two. */
-    int largestBatch();
+    int maxBatchSize();
 
     /** The names, owners and tokens of the grants as three arrays, for a renewal that unnests them. */
     static List<?> renewalArrays(List<Grant> grants) {

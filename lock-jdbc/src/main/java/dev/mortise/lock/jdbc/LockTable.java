@@ -11,10 +11,10 @@ import dev.mortise.lock.spi.StoreUri;
  */
 record LockTable(String name, boolean create) {
     /** As in the shipped DDL. */
-    static final String USUAL_NAME = "mortise_lock";
+    static final String DEFAULT_NAME = "mortise_lock";
 
     static final Option<String> NAME =
-            Option.text("table", USUAL_NAME, "The lock table; the same for all clients that share locks.");
+            Option.text("table", DEFAULT_NAME, "The lock table; the same for all clients that share locks.");
     static final Option<Boolean> CREATE =
             Option.flag("create-table", true, "Whether to create the lock table if it is missing.");
 
@@ -39,9 +39,9 @@ record LockTable(String name, boolean create) {
         if (!create) {
             throw new Refusal(
                     "the table " + qualified + " does not exist, and create-table is false",
-                    "create it first, with the statement for " + USUAL_NAME + " in the bundled " + resource,
+                    "create it first, with the statement for " + DEFAULT_NAME + " in the bundled " + resource,
                     null);
         }
-        return Ddl.createTable(resource, USUAL_NAME).replace("EXISTS " + USUAL_NAME, "EXISTS " + qualified);
+        return Ddl.createTable(resource, DEFAULT_NAME).replace("EXISTS " + DEFAULT_NAME, "EXISTS " + qualified);
     }
 }

@@ -29,10 +29,11 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
             StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     /** Without a limit to the statement, which would end the wait. */
-    private static final String AWAIT = SET + " max_statement_time=0 FOR SELECT GET_LOCK(?, ?), CONNECTION_ID()";
+    private static final String AWAIT =
+            SET_STATEMENT + " max_statement_time=0 FOR SELECT GET_LOCK(?, ?), CONNECTION_ID()";
 
-    private static final String PREPARE = "PREPARE mortise_take FROM ?" + NEXT + "PREPARE mortise_acquire FROM ?" + NEXT
-            + "PREPARE mortise_release FROM ?";
+    private static final String PREPARE = "PREPARE mortise_take FROM ?" + SEPARATOR + "PREPARE mortise_acquire FROM ?"
+            + SEPARATOR + "PREPARE mortise_release FROM ?";
 
     private static final String TAKE = "EXECUTE mortise_take USING ?, ?, ?, ?, ?, ?";
 
@@ -52,8 +53,8 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
     // ---- Sessions ------------------------------------------------------------------------------------------------
 
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
-        Session session = super.open(again, nanos);
+    public Session open(boolean reopening, long nanos) throws SQLException {
+        Session session = super.open(reopening, nanos);
         boolean kept = false;
         try {
             long id = NamedLockSession.directId(session.connection());
@@ -70,9 +71,9 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
     /** False if the server has no room for prepared statements. */
     private boolean prepare(Connection connection) throws SQLException {
         try (PreparedStatement statement = connection.prepareStatement(PREPARE)) {
-            statement.setString(1, texts().take);
-            statement.setString(2, texts().acquireAtOnce);
-            statement.setString(3, texts().releaseLive);
+            statement.setString(1, mariaDbStatements().take);
+            statement.setString(2, mariaDbStatements().acquireAtOnce);
+            statement.setString(3, mariaDbStatements().releaseLive);
             boolean more = statement.execute();
             while (more || statement.getUpdateCount() >= 0) {
                 more = statement.getMoreResults();
@@ -88,14 +89,14 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
 
     @Override
     public String acquireWithKey(PreparedConnection db) {
-        return prepared(db) ? ACQUIRE : texts().acquireAtOnce;
+        return prepared(db) ? ACQUIRE : mariaDbStatements().acquireAtOnce;
     }
 
     private static boolean prepared(PreparedConnection db) {
         return ((NamedLockSession) db.session).prepared();
     }
 
-    private static List<List<Object[]>> asked(PreparedConnection db, String sql, Object... parameters)
+    private static List<List<Object[]>> queryPrepared(PreparedConnection db, String sql, Object... parameters)
             throws SQLException {
         try {
             return db.queries(sql, parameters);
@@ -110,9 +111,9 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
             throws SQLException {
-        List<List<Object[]>> answers = asked(
+        List<List<Object[]>> answers = queryPrepared(
                 db,
-                TRY + NEXT + (prepared(db) ? TAKE : texts().take),
+                TRY + SEPARATOR + (prepared(db) ? TAKE : mariaDbStatements().take),
                 key,
                 name,
                 owner,
@@ -120,10 +121,10 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
                 leaseMillis,
                 key,
                 owner);
-        boolean had = NamedLockDialect.answer(db, answers.get(0));
+        boolean hasKey = NamedLockDialect.answer(db, answers.get(0));
         List<Object[]> rows = answers.get(1);
         return new TakeResult(
-                had, rows.isEmpty() || rows.get(0)[0] == null ? null : ((Number) rows.get(0)[0]).longValue());
+                hasKey, rows.isEmpty() || rows.get(0)[0] == null ? null : ((Number) rows.get(0)[0]).longValue());
     }
 
     @Override
@@ -134,8 +135,8 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers =
-                asked(db, (prepared(db) ? RELEASE : texts().releaseLive) + NEXT + UNLOCK, name, owner, key);
+        List<List<Object[]>> answers = queryPrepared(
+                db, (prepared(db) ? RELEASE : mariaDbStatements().releaseLive) + SEPARATOR + UNLOCK, name, owner, key);
         boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
         boolean live = ((Number) answers.get(0).get(0)[0]).longValue() == 1;
         // One that has ended is cleared, too.
@@ -145,17 +146,17 @@ final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDi
     @Override
     public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
         Query query = statements().renew(List.of(grant));
-        List<List<Object[]>> answers =
-                db.queries(query.sql() + NEXT + HAS, query.parameters().get(0), key);
-        boolean had = ((Number) answers.get(1).get(0)[0]).longValue() == 1;
+        List<List<Object[]>> answers = db.queries(
+                query.sql() + SEPARATOR + HOLDS_KEY, query.parameters().get(0), key);
+        boolean hasKey = ((Number) answers.get(1).get(0)[0]).longValue() == 1;
         List<Object[]> rows = answers.get(0);
         if (!rows.isEmpty()) {
-            return new RenewalResult(((Number) rows.get(0)[3]).longValue(), had);
+            return new RenewalResult(((Number) rows.get(0)[3]).longValue(), hasKey);
         }
-        Query whether = statements().ended(List.of(grant));
+        Query endedQuery = statements().ended(List.of(grant));
         boolean over = !db.query(
-                        whether.sql(), row -> true, whether.parameters().toArray())
+                        endedQuery.sql(), row -> true, endedQuery.parameters().toArray())
                 .isEmpty();
-        return new RenewalResult(over ? 0 : RenewalResult.UNKNOWN, had);
+        return new RenewalResult(over ? 0 : RenewalResult.UNKNOWN, hasKey);
     }
 }

@@ -19,7 +19,7 @@ class MariaDbDialect extends InnoDbDialect {
     private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
 
     /** Begins a statement with settings of its own. */
-    static final String SET = "SET STATEMENT";
+    static final String SET_STATEMENT = "SET STATEMENT";
 
     /**
      * Of each statement: its time zone, that assignments run from left to right (which SIMULTANEOUS_ASSIGNMENT, a part of
@@ -43,8 +43,12 @@ class MariaDbDialect extends InnoDbDialect {
     }
 
     MariaDbDialect(
-            ConnectionSource source, LockTable lockTable, String strategy, Guarantees whenDurable, Guarantees whenNot) {
-        super(source, null, lockTable, strategy, whenDurable, whenNot);
+            ConnectionSource source,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
+        super(source, null, lockTable, strategy, whenDurable, whenNotDurable);
     }
 
     @Override
@@ -54,7 +58,7 @@ class MariaDbDialect extends InnoDbDialect {
 
     @Override
     public LockStatements statements() {
-        return texts();
+        return mariaDbStatements();
     }
 
     @Override
@@ -74,7 +78,7 @@ class MariaDbDialect extends InnoDbDialect {
 
     @Override
     Map<String, String> checkServer(Connection connection, long end) throws SQLException {
-        Map<String, String> is = new TreeMap<>();
+        Map<String, String> variables = new TreeMap<>();
         try (Statement statement = connection.createStatement();
                 ResultSet rows = query(
                         statement,
@@ -91,33 +95,34 @@ class MariaDbDialect extends InnoDbDialect {
                                         + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)",
                                 millis(end)))) {
             while (rows.next()) {
-                is.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
+                variables.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
             }
         }
-        requireServer(is);
-        isolation = is.containsKey("TRANSACTION_ISOLATION") ? "transaction_isolation" : "tx_isolation";
-        return is;
+        requireServer(variables);
+        isolation = variables.containsKey("TRANSACTION_ISOLATION") ? "transaction_isolation" : "tx_isolation";
+        return variables;
     }
 
-    static void requireServer(Map<String, String> is) throws Refusal {
-        String version = is.getOrDefault("VERSION", "");
+    static void requireServer(Map<String, String> variables) throws Refusal {
+        String version = variables.getOrDefault("VERSION", "");
         Matcher numbers = VERSION.matcher(version);
         if (!version.contains("MariaDB")
                 || !numbers.matches()
                 || Integer.parseInt(numbers.group(1)) * 100 + Integer.parseInt(numbers.group(2)) < 1006) {
             throw new Refusal("the server is " + version, "use MariaDB 10.6 or later", null);
         }
-        requireSettings(is);
+        requireSettings(variables);
     }
 
     @Override
-    void settle(Connection connection, Map<String, String> is) throws SQLException {
+    void configure(Connection connection, Map<String, String> variables) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             statement.execute("SET SESSION " + SETTINGS);
-            if (!on(is, "AUTOCOMMIT")) {
+            if (!isOn(variables, "AUTOCOMMIT")) {
                 statement.execute("SET autocommit = 1");
             }
-            if (!is.getOrDefault("TRANSACTION_ISOLATION", is.getOrDefault("TX_ISOLATION", ""))
+            if (!variables
+                    .getOrDefault("TRANSACTION_ISOLATION", variables.getOrDefault("TX_ISOLATION", ""))
                     .equals("READ-COMMITTED")) {
                 statement.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
             }
@@ -132,7 +137,7 @@ class MariaDbDialect extends InnoDbDialect {
     @Override
     String limited(String sql, long millis) {
         long limit = Long.highestOneBit(Math.max(1, Math.min(millis, 3_600_000)));
-        return SET + " " + SETTINGS + ", max_statement_time=" + limit / 1000 + "."
+        return SET_STATEMENT + " " + SETTINGS + ", max_statement_time=" + limit / 1000 + "."
                 + String.format(Locale.ROOT, "%03d", limit % 1000) + " FOR " + sql;
     }
 
@@ -155,14 +160,14 @@ class MariaDbDialect extends InnoDbDialect {
 
         @Override
         public String limited(String sql) {
-            if (source.own() && millis >= LOCK_WAIT) {
+            if (source.ownsConnections() && millis >= LOCK_WAIT) {
                 // The session has the settings, and its waits for locks end sooner than the call.
                 return sql;
             }
             StringBuilder all = new StringBuilder();
-            for (String each : sql.split(NEXT, -1)) {
-                all.append(all.length() == 0 ? "" : NEXT)
-                        .append(each.startsWith(SET) ? each : MariaDbDialect.this.limited(each, millis));
+            for (String each : sql.split(SEPARATOR, -1)) {
+                all.append(all.length() == 0 ? "" : SEPARATOR)
+                        .append(each.startsWith(SET_STATEMENT) ? each : MariaDbDialect.this.limited(each, millis));
             }
             return all.toString();
         }

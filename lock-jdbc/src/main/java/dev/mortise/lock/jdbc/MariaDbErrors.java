@@ -24,12 +24,12 @@ class MariaDbErrors implements SqlErrors {
             // since it was read, the table is being changed. Or it did not come to it: too many connections, of this
             // user, of all.
             case 1205, 1213, 1969, 1317, 1020, 1412, 1040 -> true;
-            default -> usersLimit(e) || state(e).equals("40001");
+            default -> isUserConnectionLimit(e) || state(e).equals("40001");
         };
     }
 
     /** Not those limits that count an hour. */
-    private static boolean usersLimit(SQLException e) {
+    private static boolean isUserConnectionLimit(SQLException e) {
         return e.getErrorCode() == 1203
                 || (e.getErrorCode() == 1226 && String.valueOf(e.getMessage()).contains("max_user_connections"));
     }
@@ -51,7 +51,7 @@ class MariaDbErrors implements SqlErrors {
     }
 
     @Override
-    public long leastNanos() {
+    public long minRetryNanos() {
         return TimeUnit.MILLISECONDS.toNanos(300);
     }
 
@@ -69,11 +69,11 @@ class MariaDbErrors implements SqlErrors {
     }
 
     @Override
-    public String what(SQLException e) {
+    public String describe(SQLException e) {
         if (isRefusedAsReadOnly(e)) {
             return "the server has read_only set";
         }
-        if (usersLimit(e)) {
+        if (isUserConnectionLimit(e)) {
             return "the server has no connection left for this user";
         }
         return switch (e.getErrorCode()) {

@@ -53,7 +53,7 @@ final class MariaDbStatements implements LockStatements {
     final String table;
 
     /** The condition for a known row, as {@code l}. */
-    final String ours;
+    final String knownRow;
 
     /** The rows, as {@code l}, of the claims in a JSON parameter. */
     final String ownRows;
@@ -77,8 +77,8 @@ final class MariaDbStatements implements LockStatements {
     MariaDbStatements(String database, String tableName, String strategy, boolean mysql) {
         // MySQL cannot lock the JSON table, and MariaDB has no OF.
         String skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
-        table = quoted(database) + "." + (tableName.equals(LockTable.USUAL_NAME) ? tableName : quoted(tableName));
-        ours = StoredLayout.isLockRow("l.");
+        table = quoted(database) + "." + (tableName.equals(LockTable.DEFAULT_NAME) ? tableName : quoted(tableName));
+        knownRow = StoredLayout.isLockRow("l.");
         String insert = "INSERT INTO " + table + COLUMNS;
         String t = quoted(tableName) + ".";
 
@@ -104,13 +104,14 @@ final class MariaDbStatements implements LockStatements {
                 + " AS o, ? AS ms, ? AS same) q WHERE NOT EXISTS (SELECT 1 FROM " + table
                 + " l WHERE l.name = q.n AND l.owner <> q.o AND l.until_ms > " + NOW + ")" + judge;
         take = insert + " SELECT " + values + " FROM DUAL WHERE IS_USED_LOCK(?) = CONNECTION_ID()" + judge;
-        String look = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " AS rest FROM "
-                + table + " WHERE name = " + ascii("?"));
+        String lookUp = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW
+                + " AS rest FROM " + table + " WHERE name = " + ascii("?"));
         // With NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
         String asked =
                 "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
                         + " t bigint PATH '$[2]')) a";
-        String match = "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + ours;
+        String match =
+                "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + knownRow;
         // A table of few rows would be read whole, each row locked for a moment, and skipped by whoever renews it
         // just then.
         String row = table + " l FORCE INDEX (PRIMARY)";
@@ -124,16 +125,16 @@ final class MariaDbStatements implements LockStatements {
         ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + asked + " LEFT JOIN " + row + " ON " + match
                 + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
                 + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
-        String mine =
-                " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND " + ours;
+        String mine = " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND "
+                + knownRow;
         String release = insert + same + "l.until_ms" + mine + " FOR UPDATE"
                 + " ON DUPLICATE KEY UPDATE owner = NULL RETURNING IF(until_ms > " + NOW + ", 1, 0)";
         releaseLive = "UPDATE " + table + " l SET owner = NULL WHERE l.name = " + ascii("?") + " AND l.owner = "
-                + ascii("?") + " AND " + ours + " AND l.until_ms > " + NOW;
+                + ascii("?") + " AND " + knownRow + " AND l.until_ms > " + NOW;
         String adopt = insert + " SELECT l.name, l.format, l.strategy,"
                 + " IF(l.owner = q.heir, l.token, GREATEST(l.token + 1, " + MICROS + ")), q.heir, q.ms, "
                 + until("q.ms") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?") + " AS held, ? AS t, "
-                + ascii("?") + " AS heir, ? AS ms) q STRAIGHT_JOIN " + table + " l ON l.name = q.n WHERE " + ours
+                + ascii("?") + " AS heir, ? AS ms) q STRAIGHT_JOIN " + table + " l ON l.name = q.n WHERE " + knownRow
                 + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir) AND l.until_ms > " + NOW
                 + " FOR UPDATE ON DUPLICATE KEY UPDATE token = VALUES(token), owner = VALUES(owner),"
                 + " lease_ms = VALUES(lease_ms), until_ms = VALUES(until_ms) RETURNING token";
@@ -142,7 +143,7 @@ final class MariaDbStatements implements LockStatements {
         Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
         texts = new StatementTexts(
                 acquire,
-                look,
+                lookUp,
                 release,
                 adopt,
                 clamp,
@@ -207,12 +208,12 @@ final class MariaDbStatements implements LockStatements {
     }
 
     @Override
-    public boolean silenceMeansEnded() {
+    public boolean omitsEndedClaims() {
         return false;
     }
 
     @Override
-    public int largestBatch() {
+    public int maxBatchSize() {
         // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
         return 1024;
     }

@@ -33,12 +33,12 @@ final class MariaDbUrl implements ConnectionSource {
     private final @Nullable String user;
     private final StoreUri uri;
     private final Duration callTimeout;
-    private final boolean multi;
-    private final Connector connector = new Connector(Connector.SOON);
+    private final boolean multiStatements;
+    private final Connector connector = new Connector(Connector.KEEP_LATE);
 
     /** With several statements in one request, if the strategy needs that. */
-    MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multi) {
-        this.multi = multi;
+    MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multiStatements) {
+        this.multiStatements = multiStatements;
         store = uri.toString();
         mysql = uri.scheme().equals("jdbc:mysql");
         prefix = uri.scheme() + ":";
@@ -79,7 +79,7 @@ final class MariaDbUrl implements ConnectionSource {
     }
 
     @Override
-    public boolean own() {
+    public boolean ownsConnections() {
         return true;
     }
 
@@ -99,11 +99,11 @@ final class MariaDbUrl implements ConnectionSource {
         } catch (Refusal e) {
             throw e;
         } catch (SQLException e) {
-            throw failed(e);
+            throw explainFailure(e);
         }
     }
 
-    private SQLException failed(SQLException e) {
+    private SQLException explainFailure(SQLException e) {
         // The server names the user: neither that nor the cause is passed on.
         return switch (e.getErrorCode()) {
             case 1045, 1698 ->
@@ -166,7 +166,7 @@ final class MariaDbUrl implements ConnectionSource {
         properties.putIfAbsent("connectTimeout", millis);
         properties.setProperty("socketTimeout", properties.getProperty("connectTimeout"));
         properties.setProperty("tcpKeepAlive", "true");
-        properties.setProperty("allowMultiQueries", String.valueOf(multi));
+        properties.setProperty("allowMultiQueries", String.valueOf(multiStatements));
         properties.setProperty("dumpQueriesOnException", "false");
         if (mysql) {
             // A silent reconnect would lose the session's settings and its lock.
@@ -186,7 +186,7 @@ final class MariaDbUrl implements ConnectionSource {
         properties.setProperty("pool", "false");
         // To read the texts of ours costs the server more than to carry them out. Requests of several statements cannot
         // be prepared.
-        properties.setProperty("useServerPrepStmts", String.valueOf(!multi));
+        properties.setProperty("useServerPrepStmts", String.valueOf(!multiStatements));
         // Not what a server may ask for.
         properties.setProperty("allowLocalInfile", "false");
         return properties;

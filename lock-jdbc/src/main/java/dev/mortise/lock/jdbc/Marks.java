@@ -50,21 +50,21 @@ record Marks(String raise, String read, String insert, String confirm) {
     OptionalLong advance(String store, TableConnections connections, Claim by, long from, long to) {
         String name = StoredLayout.mark(by.name());
         String owner = by.owner();
-        String tried = (from < 0 ? "read" : "set") + " the mark of " + name.strip();
+        String operation = (from < 0 ? "read" : "set") + " the mark of " + name.strip();
         return connections.uninterrupted(call -> {
             for (boolean collided = false; ; ) {
                 if (from >= 0
                         && connections.send(
-                                tried,
+                                operation,
                                 Effect.WRITE,
                                 call,
                                 (db, since) -> db.update(raise, to, owner, name, owner, from) == 1)) {
                     return OptionalLong.empty();
                 }
-                Mark mark = read(store, connections, tried, name, call);
+                Mark mark = read(store, connections, operation, name, call);
                 if (mark != null && mark.owner().equals(owner)) {
                     // The earlier write is visible, but may not be on the standby. A new commit waits for both.
-                    connections.send(tried, Effect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
+                    connections.send(operation, Effect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
                     return OptionalLong.empty();
                 }
                 long value = mark == null ? 0 : mark.value();
@@ -74,28 +74,28 @@ record Marks(String raise, String read, String insert, String confirm) {
                 if (mark == null) {
                     boolean mayCollide = !collided;
                     if (connections.send(
-                            tried, Effect.WRITE, call, (db, since) -> insert(db, mayCollide, name, to, owner))) {
+                            operation, Effect.WRITE, call, (db, since) -> insert(db, mayCollide, name, to, owner))) {
                         return OptionalLong.empty();
                     }
                     collided = true;
                 }
                 if (call.deadline().isOver()) {
-                    throw Failures.timeout(store, tried, "other clients kept changing it", "retry", false);
+                    throw Failures.timeout(store, operation, "other clients kept changing it", "retry", false);
                 }
             }
         });
     }
 
-    private @Nullable Mark read(String store, TableConnections connections, String tried, String name, Call call)
+    private @Nullable Mark read(String store, TableConnections connections, String operation, String name, Call call)
             throws InterruptedException {
-        List<Mark> rows = connections.send(tried, Effect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
+        List<Mark> rows = connections.send(operation, Effect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
         if (rows.isEmpty()) {
             return null;
         }
         if (!rows.get(0).known()) {
             throw new LockStoreException(
                     store,
-                    tried + ": its row is not a mark of format " + StoredLayout.FORMAT,
+                    operation + ": its row is not a mark of format " + StoredLayout.FORMAT,
                     "use the same version of Mortise in all clients of this store, or delete that row",
                     false,
                     null);

@@ -22,8 +22,8 @@ final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLockDialec
     }
 
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
-        Session session = super.open(again, nanos);
+    public Session open(boolean reopening, long nanos) throws SQLException {
+        Session session = super.open(reopening, nanos);
         try {
             return new NamedLockSession(session, NamedLockSession.directId(session.connection()), false);
         } catch (SQLException | RuntimeException e) {
@@ -44,14 +44,14 @@ final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLockDialec
         parameters.addAll(List.of(statements().acquireParameters(name, owner, leaseMillis)));
         parameters.add(key);
         List<List<Object[]>> answers = db.queries(
-                TRY + NEXT + statements().texts().acquire() + " AND IS_USED_LOCK(?) = CONNECTION_ID()" + NEXT
+                TRY + SEPARATOR + statements().texts().acquire() + " AND IS_USED_LOCK(?) = CONNECTION_ID()" + SEPARATOR
                         + "SELECT LAST_INSERT_ID()",
                 parameters.toArray());
-        boolean had = NamedLockDialect.answer(db, answers.get(0));
+        boolean hasKey = NamedLockDialect.answer(db, answers.get(0));
         if (number(answers.get(1)) == 1) {
-            return new TakeResult(had, number(answers.get(2)));
+            return new TakeResult(hasKey, number(answers.get(2)));
         }
-        return new TakeResult(had, had ? statements().insert(db, name, owner, leaseMillis) : null);
+        return new TakeResult(hasKey, hasKey ? statements().insert(db, name, owner, leaseMillis) : null);
     }
 
     /** {@code GET_LOCK} takes whole seconds here. */
@@ -67,7 +67,8 @@ final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLockDialec
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers = db.queries(texts().releaseLive + NEXT + UNLOCK, name, owner, key);
+        List<List<Object[]>> answers =
+                db.queries(mariaDbStatements().releaseLive + SEPARATOR + UNLOCK, name, owner, key);
         boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
         return new ReleaseResult(number(answers.get(0)) == 1 || statements().clearEnded(db, name, owner), unlocked);
     }
@@ -75,7 +76,7 @@ final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLockDialec
     @Override
     public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
         long lease = renewRow(db, grant);
-        return new RenewalResult(lease, number(db.queries(HAS, key).get(0)) == 1);
+        return new RenewalResult(lease, number(db.queries(HOLDS_KEY, key).get(0)) == 1);
     }
 
     private static long number(List<Object[]> rows) {

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /** MySQL 8 and later. Unlike MariaDB, it has neither RETURNING nor SET STATEMENT. */
 class MySqlDialect extends InnoDbDialect {
-    static final String MYSQL_DDL = "mysql.sql";
+    static final String DDL = "mysql.sql";
 
     private static final int TRANSACTION_IN_PROGRESS = 1568;
 
@@ -53,8 +53,12 @@ class MySqlDialect extends InnoDbDialect {
     }
 
     MySqlDialect(
-            ConnectionSource source, LockTable lockTable, String strategy, Guarantees whenDurable, Guarantees whenNot) {
-        super(source, null, lockTable, strategy, whenDurable, whenNot);
+            ConnectionSource source,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
+        super(source, null, lockTable, strategy, whenDurable, whenNotDurable);
     }
 
     private static String eachSetting(UnaryOperator<String> assignment) {
@@ -68,51 +72,51 @@ class MySqlDialect extends InnoDbDialect {
 
     @Override
     final String ddl() {
-        return MYSQL_DDL;
+        return DDL;
     }
 
     @Override
     public final SqlErrors errors() {
-        return new MySqlErrors(tableInMessages(), MYSQL_DDL);
+        return new MySqlErrors(tableInMessages(), DDL);
     }
 
     @Override
     final Map<String, String> checkServer(Connection connection, long end) throws SQLException {
-        Map<String, String> is = new TreeMap<>();
+        Map<String, String> variables = new TreeMap<>();
         try (Statement statement = connection.createStatement()) {
-            if (source.own()) {
+            if (source.ownsConnections()) {
                 statement.execute("SET " + APPLY + ", SESSION autocommit = 1");
             }
             for (String query : List.of(VARIABLES, CLOCK_AND_DATABASE)) {
                 try (ResultSet rows = statement.executeQuery(query)) {
                     while (rows.next()) {
-                        is.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
+                        variables.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
                     }
                 }
             }
         }
-        requireMySql(is);
-        return is;
+        requireMySql(variables);
+        return variables;
     }
 
-    static void requireMySql(Map<String, String> is) throws Refusal {
-        String version = is.getOrDefault("VERSION", "");
+    static void requireMySql(Map<String, String> variables) throws Refusal {
+        String version = variables.getOrDefault("VERSION", "");
         if (!version.matches("([89]|\\d{2,})\\..*") || version.matches("(?i).*(tidb|vitess).*")) {
             throw new Refusal("the server is " + version, "use MySQL 8.0 or later", null);
         }
-        if (!is.getOrDefault("GROUP_REPLICATION_GROUP_NAME", "").isEmpty()
-                && "OFF".equals(is.get("GROUP_REPLICATION_SINGLE_PRIMARY_MODE"))) {
+        if (!variables.getOrDefault("GROUP_REPLICATION_GROUP_NAME", "").isEmpty()
+                && "OFF".equals(variables.get("GROUP_REPLICATION_SINGLE_PRIMARY_MODE"))) {
             throw new Refusal(
                     "this server is one of several primaries of a replication group, each with its own clock and locks",
                     "use a group in single-primary mode",
                     null);
         }
-        requireSettings(is);
+        requireSettings(variables);
     }
 
     /** {@link #checkServer} has done it. */
     @Override
-    final void settle(Connection connection, Map<String, String> is) {}
+    final void configure(Connection connection, Map<String, String> variables) {}
 
     @Override
     final String limited(String statement, long millis) {
@@ -161,7 +165,7 @@ class MySqlDialect extends InnoDbDialect {
     public final MySqlStatements statements() {
         MySqlStatements known = sql;
         if (known == null) {
-            known = new MySqlStatements(texts(), strategy());
+            known = new MySqlStatements(mariaDbStatements(), strategy());
             sql = known;
         }
         return known;

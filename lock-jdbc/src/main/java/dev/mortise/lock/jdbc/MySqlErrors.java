@@ -18,7 +18,7 @@ final class MySqlErrors extends MariaDbErrors {
 
     /** A wait for a row takes a second. */
     @Override
-    public long leastNanos() {
+    public long minRetryNanos() {
         return TimeUnit.MILLISECONDS.toNanos(1200);
     }
 }

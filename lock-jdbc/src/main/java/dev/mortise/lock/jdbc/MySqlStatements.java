@@ -43,8 +43,8 @@ final class MySqlStatements implements LockStatements {
         String next = "GREATEST(l.token + 1, " + MICROS + ")";
         String update = "UPDATE " + table + " l SET ";
         String granted = " l.owner = " + text + ", l.lease_ms = ?, l.until_ms = " + until("l.lease_ms")
-                + " WHERE l.name = " + text + " AND " + shared.ours;
-        String mine = " WHERE l.name = " + text + " AND l.owner = " + text + " AND " + shared.ours;
+                + " WHERE l.name = " + text + " AND " + shared.knownRow;
+        String mine = " WHERE l.name = " + text + " AND l.owner = " + text + " AND " + shared.knownRow;
         String acquire = update + "l.token = LAST_INSERT_ID(IF(l.owner = " + text + " AND l.until_ms > " + NOW
                 + ", l.token, " + next + ")), l.strategy = '" + strategy + "'," + granted
                 + " AND (l.owner IS NULL OR l.until_ms <= " + NOW + " OR l.owner = " + text + ")";
@@ -55,7 +55,7 @@ final class MySqlStatements implements LockStatements {
                 update + "l.until_ms = " + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms");
         texts = new StatementTexts(
                 acquire,
-                shared.texts().look(),
+                shared.texts().lookUp(),
                 release,
                 adopt,
                 clamp,
@@ -148,12 +148,12 @@ final class MySqlStatements implements LockStatements {
     }
 
     @Override
-    public boolean silenceMeansEnded() {
+    public boolean omitsEndedClaims() {
         return false;
     }
 
     @Override
-    public int largestBatch() {
-        return shared.largestBatch();
+    public int maxBatchSize() {
+        return shared.maxBatchSize();
     }
 }

@@ -12,7 +12,7 @@ import java.util.List;
 interface NamedLockDialect extends AdvisoryDialect {
     String TRY = "SELECT GET_LOCK(?, 0), CONNECTION_ID()";
     String UNLOCK = "SELECT RELEASE_LOCK(?), CONNECTION_ID()";
-    String HAS = "SELECT COALESCE(IS_USED_LOCK(?) = CONNECTION_ID(), 0)";
+    String HOLDS_KEY = "SELECT COALESCE(IS_USED_LOCK(?) = CONNECTION_ID(), 0)";
 
     /**
      * Of the whole server, so that the database goes into it; at most 64 characters of ASCII, in lower case, because servers
@@ -46,7 +46,7 @@ interface NamedLockDialect extends AdvisoryDialect {
     }
 
     @Override
-    default void settle(PreparedConnection db, long leaseMillis) throws SQLException {
+    default void configure(PreparedConnection db, long leaseMillis) throws SQLException {
         // Whole seconds, rounded up: the row ends when it should in any case.
         try (Statement statement = db.session.connection().createStatement()) {
             statement.execute("SET SESSION wait_timeout = " + Math.max(1, (leaseMillis + 999) / 1000));

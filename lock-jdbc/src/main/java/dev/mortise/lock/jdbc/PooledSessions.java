@@ -141,7 +141,7 @@ final class PooledSessions implements SessionSource {
     }
 
     @Override
-    public void distrustIdle() {
+    public void discardIdle() {
         HikariDataSource known = pool;
         if (known != null && !closed) {
             known.getHikariPoolMXBean().softEvictConnections();

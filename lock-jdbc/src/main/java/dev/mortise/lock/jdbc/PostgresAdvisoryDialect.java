@@ -45,7 +45,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
     private static final String TAKE =
             "SELECT set_config('mortise.key', pg_try_advisory_lock(?)::text, true)::boolean, pg_backend_pid(); ";
 
-    private static final String SETTLE = "SELECT pg_backend_pid(), set_config('idle_session_timeout', ?, false),"
+    private static final String CONFIGURE = "SELECT pg_backend_pid(), set_config('idle_session_timeout', ?, false),"
             + " set_config('idle_in_transaction_session_timeout', ?, false), set_config('lock_timeout', ?, false),"
             + " set_config('statement_timeout', ?, false),"
             + " set_config('default_transaction_isolation', 'read committed', false)";
@@ -66,7 +66,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
 
     private static final String UNLOCK = "SELECT pg_advisory_unlock(?), pg_backend_pid()";
 
-    private static final String HAS =
+    private static final String HOLDS_KEY =
             "; SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_locks k, (SELECT ?::bigint AS key) q"
                     + " WHERE k.pid = pg_backend_pid() AND k.locktype = 'advisory' AND k.granted AND k.objsubid = 1"
                     + " AND k.classid = ((q.key >> 32) & 4294967295)::oid AND k.objid = (q.key & 4294967295)::oid)";
@@ -75,8 +75,8 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
     private static final int COMPARISONS = 20;
 
     private final Duration callTimeout;
-    private final String acquireWithKey = statements().acquire("true");
-    private final String take = TAKE + statements().acquire("current_setting('mortise.key', true) = 'true'");
+    private final String acquireWithKey = statements().acquireIf("true");
+    private final String take = TAKE + statements().acquireIf("current_setting('mortise.key', true) = 'true'");
     private final String release = statements().texts().release() + "; " + UNLOCK;
 
     /** The server's processes that the open sessions are with, where a proxy is between. */
@@ -101,15 +101,15 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
     // ---- Sessions ------------------------------------------------------------------------------------------------
 
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
+    public Session open(boolean reopening, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
-        Session session = super.open(again, nanos);
+        Session session = super.open(reopening, nanos);
         boolean kept = false;
         try {
             int announced = announcedProcess(session.connection());
             // Once it is known that no proxy is between, the first statement finds out whether one has come.
-            int process = again && !proxied ? announced : process(session.connection());
-            if (!again) {
+            int process = reopening && !proxied ? announced : process(session.connection());
+            if (!reopening) {
                 proxied = process != announced;
                 if (proxied) {
                     requireOwnProcess(session, process, end);
@@ -117,7 +117,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
             }
             if (proxied) {
                 if (!processes.add(process)) {
-                    throw pooled(null);
+                    throw transactionPooling(null);
                 }
                 // A proxy without a reset query hands a session on with the keys that the one before left in it.
                 try (Statement statement = session.connection().createStatement()) {
@@ -150,7 +150,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
         try {
             other = super.open(true, Math.max(1, end - System.nanoTime()));
         } catch (SQLException e) {
-            throw e instanceof Refusal ? e : unproven(e);
+            throw e instanceof Refusal ? e : unverifiedSession(e);
         }
         try (Connection second = other.connection()) {
             second.setAutoCommit(false);
@@ -158,18 +158,18 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
             for (int i = 0; i < COMPARISONS; i++) {
                 session.limit(Math.max(1, end - System.nanoTime()));
                 if (theirs == process || process(session.connection()) != process) {
-                    throw pooled(null);
+                    throw transactionPooling(null);
                 }
             }
             second.rollback();
         } catch (SQLException e) {
-            throw e instanceof Refusal ? e : unproven(e);
+            throw e instanceof Refusal ? e : unverifiedSession(e);
         } finally {
             other.close();
         }
     }
 
-    private static Refusal unproven(SQLException e) {
+    private static Refusal unverifiedSession(SQLException e) {
         return Refusal.temporary(
                 "proxy detected, and the check of its pool mode, which needs two connections at once, failed: "
                         + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
@@ -178,7 +178,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
                 e);
     }
 
-    private static Refusal pooled(@Nullable SQLException e) {
+    private static Refusal transactionPooling(@Nullable SQLException e) {
         return new Refusal(
                 "transaction-pooling proxy detected (such as PgBouncer with pool_mode=transaction): an"
                         + " advisory lock would stay behind in a shared server session",
@@ -230,24 +230,24 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
 
     private static void requireSame(PreparedConnection db, Object process) throws SQLException {
         if (!process.equals(((PinnedSession) db.session).process)) {
-            throw pooled(null);
+            throw transactionPooling(null);
         }
     }
 
     @Override
-    public void settle(PreparedConnection db, long leaseMillis) throws SQLException {
+    public void configure(PreparedConnection db, long leaseMillis) throws SQLException {
         String idle = String.valueOf(leaseMillis);
         // Half of it, so that the server gives up, and says so, before we do.
         String waits = String.valueOf(Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout.toNanos() / 2)));
         String all = String.valueOf(Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis())));
-        String sql = SETTLE;
+        String sql = CONFIGURE;
         if (db.session.connection().getMetaData().getDatabaseMajorVersion() >= 17) {
             // A wait in the queue is a transaction, too.
             sql += ", set_config('transaction_timeout', '0', false)";
         }
         if (checksConnections) {
             try {
-                settle(db, sql + CONNECTION_CHECK, idle, idle, waits, all);
+                configure(db, sql + CONNECTION_CHECK, idle, idle, waits, all);
                 return;
             } catch (SQLException e) {
                 if (!state(e).equals("22023")) {
@@ -257,10 +257,10 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
                 checksConnections = false;
             }
         }
-        settle(db, sql, idle, idle, waits, all);
+        configure(db, sql, idle, idle, waits, all);
     }
 
-    private static void settle(PreparedConnection db, String sql, Object... parameters) throws SQLException {
+    private static void configure(PreparedConnection db, String sql, Object... parameters) throws SQLException {
         requireSame(db, db.queries(sql, parameters).get(0).get(0)[0]);
     }
 
@@ -274,7 +274,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
             throws SQLException {
-        List<List<Object[]>> answers = db.queries(take, db.withWaits(key, name, owner, leaseMillis));
+        List<List<Object[]>> answers = db.queries(take, db.withLockWait(key, name, owner, leaseMillis));
         Object[] first = answers.get(0).get(0);
         requireSame(db, first[1]);
         List<Object[]> rows = answers.get(1);
@@ -327,7 +327,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers = db.queries(release, name, owner, String.valueOf(db.waits), key);
+        List<List<Object[]>> answers = db.queries(release, name, owner, String.valueOf(db.lockWaitMillis), key);
         List<Object[]> rows = answers.get(0);
         return new ReleaseResult(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, answers.get(1)));
     }
@@ -338,7 +338,7 @@ final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryD
         Object[] parameters = java.util.Arrays.copyOf(
                 query.parameters().toArray(), query.parameters().size() + 1);
         parameters[parameters.length - 1] = key;
-        List<List<Object[]>> answers = db.queries(query.sql() + HAS, parameters);
+        List<List<Object[]>> answers = db.queries(query.sql() + HOLDS_KEY, parameters);
         List<Object[]> rows = answers.get(0);
         long lease = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
         return new RenewalResult(lease, (Boolean) answers.get(1).get(0)[0]);

@@ -30,7 +30,7 @@ class PostgresDialect extends ServerDialect {
     static final Guarantees NOT_DURABLE =
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    private static final int OLDEST = 14;
+    private static final int OLDEST_VERSION = 14;
 
     /** The form of PostgreSQL's own {@code version()}. Imitations add their name, or leave out the compiler. */
     private static final Pattern GENUINE = Pattern.compile(
@@ -38,11 +38,11 @@ class PostgresDialect extends ServerDialect {
 
     final String schema;
     final String tableName;
-    private final Guarantees whereDurable;
-    private final Guarantees elsewhere;
+    private final Guarantees whenDurable;
+    private final Guarantees whenNotDurable;
 
     /** The schema as it stands in a statement. */
-    private final String quoted;
+    private final String quotedSchema;
 
     private final String table;
     private final PostgresStatements statements;
@@ -60,29 +60,29 @@ class PostgresDialect extends ServerDialect {
             String schema,
             LockTable lockTable,
             String strategy,
-            Guarantees whereDurable,
-            Guarantees elsewhere) {
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
         super(source, lockTable, strategy);
         this.schema = schema;
-        this.whereDurable = whereDurable;
-        this.elsewhere = elsewhere;
+        this.whenDurable = whenDurable;
+        this.whenNotDurable = whenNotDurable;
         if (schema.isEmpty() || schema.indexOf('\0') >= 0 || schema.getBytes(StandardCharsets.UTF_8).length > 63) {
             throw new IllegalArgumentException("schema must be a name of 1 to 63 bytes");
         }
-        quoted = '"' + schema.replace("\"", "\"\"") + '"';
+        quotedSchema = '"' + schema.replace("\"", "\"\"") + '"';
         tableName = lockTable.name().toLowerCase(Locale.ROOT);
-        table = quoted + (tableName.equals(LockTable.USUAL_NAME) ? "." + tableName : ".\"" + tableName + '"');
+        table = quotedSchema + (tableName.equals(LockTable.DEFAULT_NAME) ? "." + tableName : ".\"" + tableName + '"');
         statements = new PostgresStatements(table, strategy);
     }
 
     @Override
     public Guarantees guarantees() {
-        return isDurable() ? whereDurable : elsewhere;
+        return isDurable() ? whenDurable : whenNotDurable;
     }
 
     @Override
     public SqlErrors errors() {
-        return new PostgresErrors(table, quoted);
+        return new PostgresErrors(table, quotedSchema);
     }
 
     @Override
@@ -102,8 +102,8 @@ class PostgresDialect extends ServerDialect {
 
     /** In one statement. */
     @Override
-    final void probe(Connection connection, boolean again, long end) throws SQLException {
-        boolean there;
+    final void probe(Connection connection, boolean reopening, long end) throws SQLException {
+        boolean tableExists;
         boolean usable;
         try (PreparedStatement statement = connection.prepareStatement("SELECT pg_is_in_recovery(),"
                 + " current_setting('transaction_read_only'), current_setting('transaction_isolation'),"
@@ -124,7 +124,7 @@ class PostgresDialect extends ServerDialect {
                             "use a PostgreSQL server; locks on other servers may not be exclusive",
                             null);
                 }
-                if (!again && !GENUINE.matcher(row.getString(11)).matches()) {
+                if (!reopening && !GENUINE.matcher(row.getString(11)).matches()) {
                     System.getLogger(PostgresDialect.class.getName())
                             .log(
                                     System.Logger.Level.WARNING,
@@ -139,33 +139,34 @@ class PostgresDialect extends ServerDialect {
                 }
                 boolean proxied = isProxied(connection, row.getInt(12));
                 if (row.getString(2).equals("on")) {
-                    makeWritable(connection, source.own() && !proxied);
+                    makeWritable(connection, source.ownsConnections() && !proxied);
                 }
-                if (row.getInt(4) < OLDEST) {
-                    throw new Refusal("the server is PostgreSQL " + row.getInt(4), "use " + OLDEST + " or later", null);
+                if (row.getInt(4) < OLDEST_VERSION) {
+                    throw new Refusal(
+                            "the server is PostgreSQL " + row.getInt(4), "use " + OLDEST_VERSION + " or later", null);
                 }
                 // Strategy advisory sets the isolation of its sessions.
                 isolate = strategy().equals(TABLE) && !row.getString(3).equals("read committed");
                 // A proxy may lend the server's session to others between two statements.
-                if (source.own() && strategy().equals(TABLE) && proxied) {
+                if (source.ownsConnections() && strategy().equals(TABLE) && proxied) {
                     Drivers.call(connection, Drivers.POSTGRES, "setPrepareThreshold", 0);
                 }
-                declare(
+                recordDurability(
                         row.getString(5).equals("on") && row.getString(6).equals("on") && row.getBoolean(7),
-                        again,
+                        reopening,
                         "fsync or full_page_writes is off, or the lock table is unlogged");
-                there = row.getBoolean(8);
+                tableExists = row.getBoolean(8);
                 usable = row.getBoolean(9);
                 if (!row.getBoolean(10)) {
                     throw new Refusal(
-                            "there is no schema " + quoted,
+                            "there is no schema " + quotedSchema,
                             "create it, or set the option schema to another schema",
                             null);
                 }
             }
         }
-        if (!there) {
-            if (again) {
+        if (!tableExists) {
+            if (reopening) {
                 throw new Refusal(
                         "the table " + table + " was dropped while it was in use",
                         "restore it, or stop all programs that use it first",
@@ -179,7 +180,7 @@ class PostgresDialect extends ServerDialect {
                     null);
         }
         try (PreparedStatement statement =
-                connection.prepareStatement(statements.texts().look())) {
+                connection.prepareStatement(statements.texts().lookUp())) {
             // No lock has this name; a table with other columns fails here.
             statement.setString(1, "");
             statement.executeQuery().close();
@@ -229,7 +230,7 @@ class PostgresDialect extends ServerDialect {
                     throw state(e).equals("42501")
                             ? new Refusal(
                                     "the lock table does not exist, and this role may not create it in the schema "
-                                            + quoted,
+                                            + quotedSchema,
                                     "run the statement CREATE TABLE … mortise_lock from the bundled"
                                             + " postgresql.sql in that schema once, and GRANT SELECT, INSERT, UPDATE"
                                             + " on it; or set the option schema to another schema",

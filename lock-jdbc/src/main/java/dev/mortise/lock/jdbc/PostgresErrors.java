@@ -41,7 +41,7 @@ final class PostgresErrors implements SqlErrors {
     }
 
     @Override
-    public long leastNanos() {
+    public long minRetryNanos() {
         return TimeUnit.MILLISECONDS.toNanos(300);
     }
 
@@ -60,7 +60,7 @@ final class PostgresErrors implements SqlErrors {
     }
 
     @Override
-    public String what(SQLException e) {
+    public String describe(SQLException e) {
         return switch (state(e)) {
             case WARNING -> "the commit is not confirmed; the server sent " + e.getMessage();
             case "53300" -> "the server has no connection left for this role";

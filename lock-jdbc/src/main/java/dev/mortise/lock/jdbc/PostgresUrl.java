@@ -23,7 +23,7 @@ final class PostgresUrl implements ConnectionSource {
     private final StoreUri uri;
     private final boolean advisory;
     private final Duration callTimeout;
-    private final Connector connector = new Connector(Connector.SOON);
+    private final Connector connector = new Connector(Connector.KEEP_LATE);
     private final int hosts;
     private volatile @Nullable Properties given;
 
@@ -56,7 +56,7 @@ final class PostgresUrl implements ConnectionSource {
     }
 
     @Override
-    public boolean own() {
+    public boolean ownsConnections() {
         return true;
     }
 
@@ -94,11 +94,11 @@ final class PostgresUrl implements ConnectionSource {
                 startupOptions = false;
                 return connect(Math.max(1, end.left()));
             }
-            throw failed(e);
+            throw explainFailure(e);
         }
     }
 
-    private static SQLException failed(SQLException e) {
+    private static SQLException explainFailure(SQLException e) {
         // The server names the user, the driver's own words may as well: neither they nor the cause are passed on.
         return switch (SqlErrors.state(e)) {
             case "28P01" ->
@@ -115,12 +115,12 @@ final class PostgresUrl implements ConnectionSource {
             case "42501" ->
                 new Refusal(
                         "this user may not connect to the database", "GRANT CONNECT ON DATABASE … TO the role", null);
-            default -> secured(e);
+            default -> explainTlsFailure(e);
         };
     }
 
     /** The driver says in few cases by a state of its own that it was TLS; its words are in the language of the place. */
-    private static SQLException secured(SQLException e) {
+    private static SQLException explainTlsFailure(SQLException e) {
         boolean handshake = false;
         for (Throwable each = e.getCause(); each != null; each = each.getCause()) {
             handshake |= each instanceof SSLException;

@@ -19,10 +19,10 @@ final class PreparedConnection {
     private final Map<String, PreparedStatement> statements = new HashMap<>();
 
     /** When it was given back last, in the time of {@link System#nanoTime}; 0 if it never was. */
-    long used;
+    long returnedAt;
 
     /** How long a statement may wait for a lock, in milliseconds; 0 where it does not wait. */
-    long waits;
+    long lockWaitMillis;
 
     PreparedConnection(Session session) {
         this.session = session;
@@ -51,13 +51,13 @@ final class PreparedConnection {
 
     /** A statement that may wait for somebody else's lock. */
     <T> List<T> change(String sql, Reader<T> reader, Object... parameters) throws SQLException {
-        return query(sql, reader, waits == 0 ? parameters : withWaits(parameters));
+        return query(sql, reader, lockWaitMillis == 0 ? parameters : withLockWait(parameters));
     }
 
     /** These parameters, and how long the statement may wait, as the last. */
-    Object[] withWaits(Object... parameters) {
+    Object[] withLockWait(Object... parameters) {
         Object[] more = Arrays.copyOf(parameters, parameters.length + 1);
-        more[parameters.length] = String.valueOf(waits);
+        more[parameters.length] = String.valueOf(lockWaitMillis);
         return more;
     }
 

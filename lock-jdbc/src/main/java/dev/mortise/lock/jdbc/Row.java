@@ -7,7 +7,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** A name's row, as {@link StatementTexts#look} answers it. */
+/** A name's row, as {@link StatementTexts#lookUp} answers it. */
 final class Row {
     private final int format;
     private final @Nullable String strategy;
@@ -17,7 +17,7 @@ final class Row {
     /** In milliseconds, as is what is left of it. */
     final long lease;
 
-    final long rest;
+    final long remaining;
 
     Row(ResultSet row) throws SQLException {
         format = row.getInt(1);
@@ -25,25 +25,26 @@ final class Row {
         owner = row.getString(3);
         token = row.getLong(4);
         lease = row.getLong(5);
-        rest = row.getLong(6);
+        remaining = row.getLong(6);
     }
 
     boolean live() {
-        return owner != null && rest > 0;
+        return owner != null && remaining > 0;
     }
 
     /** The holder of a row that the database found live. */
     Holder holder() {
-        return Holder.of(String.valueOf(owner), token, Duration.ofMillis(Math.max(0, rest)), Duration.ofMillis(lease));
+        return Holder.of(
+                String.valueOf(owner), token, Duration.ofMillis(Math.max(0, remaining)), Duration.ofMillis(lease));
     }
 
     /** Refuses a row of an unknown format or strategy. */
-    void requireOurs(String store, String tried) {
+    void requireKnownFormat(String store, String operation) {
         if (format != StoredLayout.FORMAT
                 || !(StoredLayout.TABLE.equals(strategy) || StoredLayout.ADVISORY.equals(strategy))) {
             throw new LockStoreException(
                     store,
-                    tried + ": its row has format " + format + " and strategy " + strategy
+                    operation + ": its row has format " + format + " and strategy " + strategy
                             + ", but this client supports format " + StoredLayout.FORMAT + " and strategy "
                             + StoredLayout.TABLE
                             + " or " + StoredLayout.ADVISORY,

@@ -46,7 +46,9 @@ abstract class ServerDialect implements Dialect {
 
     @Override
     public final SessionSource sessionSource(Duration callTimeout) {
-        return source.own() ? new PooledSessions(this, this::session, callTimeout) : new BorrowedSessions(this);
+        return source.ownsConnections()
+                ? new PooledSessions(this, this::session, callTimeout)
+                : new BorrowedSessions(this);
     }
 
     @Override
@@ -65,7 +67,7 @@ abstract class ServerDialect implements Dialect {
      *
      * @param end when it must have, on {@link System#nanoTime}
      */
-    abstract void probe(Connection connection, boolean again, long end) throws SQLException;
+    abstract void probe(Connection connection, boolean reopening, long end) throws SQLException;
 
     /** Refuses a session while the server still executes requests that this client has abandoned. */
     void requireNoBacklog(Connection connection) throws SQLException {}
@@ -76,8 +78,8 @@ abstract class ServerDialect implements Dialect {
     }
 
     /** Warns when commits stop being durable. A running client continues, and its guarantees do not change. */
-    final void declare(boolean durable, boolean again, String cause) {
-        if (!again) {
+    final void recordDurability(boolean durable, boolean reopening, String cause) {
+        if (!reopening) {
             declaredDurable = durable;
         }
         if (durableNow.getAndSet(durable) && !durable) {
@@ -85,30 +87,30 @@ abstract class ServerDialect implements Dialect {
                     .log(
                             System.Logger.Level.WARNING,
                             store() + ": " + cause + ", so a server crash may restore released locks and lose held ones"
-                                    + (again ? "; this changed after the client connected" : ""));
+                                    + (reopening ? "; this changed after the client connected" : ""));
         }
     }
 
     /** Probes each connection of our own, and the first one of the application's. */
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
+    public Session open(boolean reopening, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
         ServerSession session = session(source.connect(nanos));
         boolean kept = false;
         try {
             session.limit(end - System.nanoTime());
-            if (!again) {
+            if (!reopening) {
                 String found = Drivers.product(session.connection);
                 if (!found.equals(product())) {
                     throw new WrongProduct(found, product());
                 }
             }
-            if (!source.own()) {
+            if (!source.ownsConnections()) {
                 session.borrow();
             }
-            if (source.own() || !again) {
+            if (source.ownsConnections() || !reopening) {
                 session.request(() -> {
-                    probe(session.connection, again, end);
+                    probe(session.connection, reopening, end);
                     return true;
                 });
             }

@@ -15,7 +15,7 @@ abstract class ServerSession implements Session {
     private final ConnectionSource source;
     private final SqlErrors errors;
     private final boolean own;
-    private boolean begins;
+    private boolean autoCommitWasOff;
     private boolean readOnly;
 
     /** The statement that restores the settings of {@link #change}. */
@@ -29,7 +29,7 @@ abstract class ServerSession implements Session {
         this.connection = connection;
         this.source = source;
         this.errors = errors;
-        own = source.own();
+        own = source.ownsConnections();
     }
 
     /**
@@ -40,8 +40,8 @@ abstract class ServerSession implements Session {
 
     void borrow() throws SQLException {
         requireNoTransaction();
-        begins = !connection.getAutoCommit();
-        if (begins) {
+        autoCommitWasOff = !connection.getAutoCommit();
+        if (autoCommitWasOff) {
             connection.setAutoCommit(true);
         }
         readOnly = connection.isReadOnly();
@@ -151,7 +151,7 @@ abstract class ServerSession implements Session {
             if (readOnly) {
                 connection.setReadOnly(true);
             }
-            if (begins) {
+            if (autoCommitWasOff) {
                 connection.setAutoCommit(false);
             }
             if (timeout >= 0) {

@@ -19,8 +19,8 @@ interface SessionFactory {
     /**
      * Connects, checks that the database is set up as the guarantees need it, and makes the table if it is not there.
      *
-     * @param again true if this store was open before: what has gone since is then not made anew
+     * @param reopening true if this store was open before: what has gone since is then not made anew
      * @param nanos how long it may take, where that can be limited
      */
-    Session open(boolean again, long nanos) throws SQLException;
+    Session open(boolean reopening, long nanos) throws SQLException;
 }

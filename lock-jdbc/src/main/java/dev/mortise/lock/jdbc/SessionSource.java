@@ -13,7 +13,7 @@ interface SessionSource {
     void giveBack(PreparedConnection db, boolean healthy);
 
     /** A connection broke, so the idle ones probably did too. */
-    default void distrustIdle() {}
+    default void discardIdle() {}
 
     /** Closes the idle sessions, and each borrowed one when it is given back. */
     default void close() {}

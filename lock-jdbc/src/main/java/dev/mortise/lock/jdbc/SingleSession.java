@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 final class SingleSession implements SessionSource {
     private final AtomicReference<@Nullable PreparedConnection> idle = new AtomicReference<>();
     private final SessionFactory factory;
-    private volatile boolean again;
+    private volatile boolean reopening;
     private volatile boolean closed;
 
     SingleSession(SessionFactory factory) {
@@ -19,8 +19,8 @@ final class SingleSession implements SessionSource {
     public PreparedConnection borrow(long nanos) throws SQLException {
         PreparedConnection db = idle.getAndSet(null);
         if (db == null) {
-            db = new PreparedConnection(factory.open(again, nanos));
-            again = true;
+            db = new PreparedConnection(factory.open(reopening, nanos));
+            reopening = true;
         }
         return db;
     }
@@ -29,12 +29,12 @@ final class SingleSession implements SessionSource {
     public void giveBack(PreparedConnection db, boolean healthy) {
         idle.set(db);
         if (!healthy || closed) {
-            distrustIdle();
+            discardIdle();
         }
     }
 
     @Override
-    public void distrustIdle() {
+    public void discardIdle() {
         PreparedConnection db = idle.getAndSet(null);
         if (db != null) {
             db.close();
@@ -44,6 +44,6 @@ final class SingleSession implements SessionSource {
     @Override
     public void close() {
         closed = true;
-        distrustIdle();
+        discardIdle();
     }
 }

@@ -20,13 +20,13 @@ interface SqlErrors {
      * How much time must be left for another try. With less, a statement that waits for somebody else's lock could be given
      * up here before the database gives it up, and then nobody knows what came of it.
      */
-    long leastNanos();
+    long minRetryNanos();
 
     /** Whether a write that failed so may have been done all the same. */
     boolean mayHaveTakenEffect(SQLException e);
 
     /** What came of it, in words for people. */
-    String what(SQLException e);
+    String describe(SQLException e);
 
     /** What to do about it. */
     String advice(SQLException e);

@@ -73,7 +73,7 @@ final class SqliteDialect implements Dialect {
         this.store = uri.toString();
         this.wrapping = wrapping;
         lockTable = LockTable.of(uri);
-        table = lockTable.name().equals(LockTable.USUAL_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
+        table = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
         statements = new SqliteStatements(table);
         // The driver trims it, too.
         String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
@@ -121,23 +121,23 @@ final class SqliteDialect implements Dialect {
     }
 
     @Override
-    public Session open(boolean again, long nanos) throws SQLException {
+    public Session open(boolean reopening, long nanos) throws SQLException {
         Driver driver = Drivers.find("org.sqlite.", "jdbc:sqlite:", "SQLite", "org.xerial:sqlite-jdbc");
         DriverOptions.requireKnown(driver, "jdbc:sqlite:", query);
-        file.requireUsable(again);
-        SqliteLibraryGuard copy = SqliteLibraryGuard.enter(driver, file.real());
+        file.requireUsable(reopening);
+        SqliteLibraryGuard guard = SqliteLibraryGuard.enter(driver, file.real());
         Session session = null;
         try {
-            session = open(driver, again, copy);
+            session = open(driver, reopening, guard);
             return session;
         } finally {
             if (session == null) {
-                copy.leave();
+                guard.leave();
             }
         }
     }
 
-    private Session open(Driver driver, boolean again, SqliteLibraryGuard copy) throws SQLException {
+    private Session open(Driver driver, boolean reopening, SqliteLibraryGuard guard) throws SQLException {
         // The file is made by one connection and used by the next: only a file that was there before and after has
         // certainly been the one opened. (Looking at what is open would take opening it ourselves, and closing a file
         // drops all locks that this process has on it.)
@@ -149,17 +149,17 @@ final class SqliteDialect implements Dialect {
                         "restart this program: SQLite cannot reopen the file in this process",
                         null);
             }
-            Connection connection = connect(driver, again);
+            Connection connection = connect(driver, reopening);
             boolean kept = false;
             try {
-                set(connection);
-                Path real = real(connection);
+                configure(connection);
+                Path real = realPath(connection);
                 String[] companions = {StoreFile.identity(real + "-wal"), StoreFile.identity(real + "-shm")};
                 String after = file.identity();
                 if (after != null && after.equals(before) && companions[0] != null && companions[1] != null) {
                     file.requireOneName();
                     Session session =
-                            new SqliteSession(wrapping.apply(connection), file, real, after, companions, copy);
+                            new SqliteSession(wrapping.apply(connection), file, real, after, companions, guard);
                     kept = true;
                     return session;
                 }
@@ -175,10 +175,10 @@ final class SqliteDialect implements Dialect {
                 null);
     }
 
-    private Connection connect(Driver driver, boolean again) throws SQLException {
+    private Connection connect(Driver driver, boolean reopening) throws SQLException {
         Properties properties = new Properties();
         // Read and write, and create only at first: what was there and is gone is not to be made anew in silence.
-        properties.setProperty("open_mode", again ? "2" : "6");
+        properties.setProperty("open_mode", reopening ? "2" : "6");
         properties.setProperty("shared_cache", "false");
         properties.setProperty("busy_timeout", String.valueOf(BUSY_TIMEOUT));
         SETTINGS.forEach((name, value) -> {
@@ -224,12 +224,12 @@ final class SqliteDialect implements Dialect {
                 cause);
     }
 
-    private void set(Connection connection) throws SQLException {
+    private void configure(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             for (Map.Entry<String, String[]> setting : new TreeMap<>(SETTINGS).entrySet()) {
                 String name = setting.getKey();
                 statement.execute("PRAGMA " + name + " = " + setting.getValue()[0]);
-                String answer = one(statement, "PRAGMA " + name, 1);
+                String answer = queryOne(statement, "PRAGMA " + name, 1);
                 if (!setting.getValue()[1].equalsIgnoreCase(answer)) {
                     throw new Refusal(
                             "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports "
@@ -238,7 +238,7 @@ final class SqliteDialect implements Dialect {
                             null);
                 }
             }
-            if (lockTable.create() || one(statement, "PRAGMA table_info(" + table + ")", 1) == null) {
+            if (lockTable.create() || queryOne(statement, "PRAGMA table_info(" + table + ")", 1) == null) {
                 statement.execute(lockTable.ddl(DDL, table));
             }
             statement.execute("PRAGMA busy_timeout = 0");
@@ -247,7 +247,7 @@ final class SqliteDialect implements Dialect {
             // Finds a table with other columns, and reads the file, so that its companions are there.
             connection.prepareStatement(statements.texts().acquire()).close();
             try (Statement statement = connection.createStatement()) {
-                one(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
+                queryOne(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
             }
         } catch (SQLException e) {
             if (e.getErrorCode() == SqliteErrors.Code.ERROR) {
@@ -262,9 +262,9 @@ final class SqliteDialect implements Dialect {
     }
 
     /** The path that SQLite uses, of which it makes the names of the companions: absolute, without symbolic links. */
-    private static Path real(Connection connection) throws SQLException {
+    private static Path realPath(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement()) {
-            String path = one(statement, "PRAGMA database_list", 3);
+            String path = queryOne(statement, "PRAGMA database_list", 3);
             if (path == null || path.isEmpty()) {
                 throw new Refusal(
                         "the database is not in a file", "use a database file: locks are shared through it", null);
@@ -273,7 +273,7 @@ final class SqliteDialect implements Dialect {
         }
     }
 
-    private static @Nullable String one(Statement statement, String sql, int column) throws SQLException {
+    private static @Nullable String queryOne(Statement statement, String sql, int column) throws SQLException {
         try (ResultSet rows = statement.executeQuery(sql)) {
             return rows.next() ? rows.getString(column) : null;
         }

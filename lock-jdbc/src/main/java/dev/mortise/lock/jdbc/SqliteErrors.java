@@ -38,7 +38,7 @@ final class SqliteErrors implements SqlErrors {
     }
 
     @Override
-    public long leastNanos() {
+    public long minRetryNanos() {
         return 0;
     }
 
@@ -65,7 +65,7 @@ final class SqliteErrors implements SqlErrors {
     }
 
     @Override
-    public String what(SQLException e) {
+    public String describe(SQLException e) {
         return String.valueOf(e.getMessage());
     }
 

@@ -21,7 +21,7 @@ final class SqliteSession implements Session {
     private final Path real;
     private final String identity;
     private final @Nullable String[] companions;
-    private final SqliteLibraryGuard copy;
+    private final SqliteLibraryGuard guard;
     private boolean companionsGone;
 
     SqliteSession(
@@ -30,8 +30,8 @@ final class SqliteSession implements Session {
             Path real,
             String identity,
             @Nullable String[] companions,
-            SqliteLibraryGuard copy) {
-        this.copy = copy;
+            SqliteLibraryGuard guard) {
+        this.guard = guard;
         this.connection = connection;
         this.file = file;
         this.real = real;
@@ -80,7 +80,7 @@ final class SqliteSession implements Session {
         // others have committed since; SQLite itself looks only whether the file has been moved. So it stays open.
         if (!companionsGone) {
             close(connection);
-            copy.leave();
+            guard.leave();
         }
     }
 

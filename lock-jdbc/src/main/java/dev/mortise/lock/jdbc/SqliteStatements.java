@@ -12,7 +12,7 @@ final class SqliteStatements implements LockStatements {
     /** The wall clock in milliseconds. SQLite reads it once a statement, when first asked: after it has its locks. */
     private static final String NOW = "CAST(round(unixepoch('subsec') * 1000) AS INTEGER)";
 
-    private static final String OURS = StoredLayout.isLockRow("");
+    private static final String KNOWN_ROW = StoredLayout.isLockRow("");
 
     /** Rounded up by the millisecond that NOW may have been rounded down by. */
     private static String until(String lease) {
@@ -30,7 +30,7 @@ final class SqliteStatements implements LockStatements {
             + " token = CASE WHEN owner = excluded.owner AND until_ms > " + NOW + " THEN token"
             + " ELSE " + nextToken("excluded.token") + " END,"
             + " strategy = excluded.strategy, owner = excluded.owner, lease_ms = excluded.lease_ms, until_ms = excluded.until_ms"
-            + " WHERE " + OURS
+            + " WHERE " + KNOWN_ROW
             + " AND (owner IS NULL OR until_ms <= " + NOW + " OR owner = excluded.owner)"
             + " RETURNING token";
 
@@ -39,18 +39,18 @@ final class SqliteStatements implements LockStatements {
 
     // The end stays as it was: it tells here whether the claim was live, and a row without an owner is free anyway.
     private static final String RELEASE = "UPDATE mortise_lock SET owner = NULL"
-            + " WHERE name = ?1 AND owner = ?2 AND " + OURS
+            + " WHERE name = ?1 AND owner = ?2 AND " + KNOWN_ROW
             + " RETURNING until_ms > " + NOW;
 
     private static final String ADOPT = "UPDATE mortise_lock SET"
             + " token = CASE WHEN owner = ?4 THEN token ELSE " + nextToken(NOW + " * 1000") + " END,"
             + " owner = ?4, lease_ms = ?5, until_ms = " + until("?5")
-            + " WHERE name = ?1 AND " + OURS + " AND until_ms > " + NOW
+            + " WHERE name = ?1 AND " + KNOWN_ROW + " AND until_ms > " + NOW
             + " AND ((owner = ?2 AND token = ?3) OR owner = ?4)"
             + " RETURNING token";
 
     private static final String CLAMP = "UPDATE mortise_lock SET until_ms = " + until("lease_ms")
-            + " WHERE name = ?1 AND owner = ?2 AND " + OURS
+            + " WHERE name = ?1 AND owner = ?2 AND " + KNOWN_ROW
             + " AND until_ms > " + until("lease_ms")
             + " RETURNING 1";
 
@@ -60,18 +60,18 @@ final class SqliteStatements implements LockStatements {
     SqliteStatements(String table) {
         this.table = table;
         texts = new StatementTexts(
-                named(ACQUIRE),
-                named(LOOK),
-                named(RELEASE),
-                named(ADOPT),
-                named(CLAMP),
+                withTable(ACQUIRE),
+                withTable(LOOK),
+                withTable(RELEASE),
+                withTable(ADOPT),
+                withTable(CLAMP),
                 Pruning.of(table, NOW, "?"),
                 Marks.of(table, "?"),
                 Listing.of(table, NOW, "?"));
     }
 
-    private String named(String sql) {
-        return sql.replace(LockTable.USUAL_NAME, table);
+    private String withTable(String sql) {
+        return sql.replace(LockTable.DEFAULT_NAME, table);
     }
 
     @Override
@@ -95,7 +95,7 @@ final class SqliteStatements implements LockStatements {
             parameters[3 * i + 1] = grant.owner();
             parameters[3 * i + 2] = grant.token();
         }
-        return new Query(named(renew(size)), List.of(parameters));
+        return new Query(withTable(renew(size)), List.of(parameters));
     }
 
     static String renew(int size) {
@@ -109,17 +109,17 @@ final class SqliteStatements implements LockStatements {
         }
         return "UPDATE mortise_lock SET until_ms = " + until("lease_ms")
                 + " WHERE name IN " + names + " AND (name, owner, token) IN " + claims
-                + " AND " + OURS + " AND until_ms > " + NOW
+                + " AND " + KNOWN_ROW + " AND until_ms > " + NOW
                 + " RETURNING name, owner, token, lease_ms";
     }
 
     @Override
-    public boolean silenceMeansEnded() {
+    public boolean omitsEndedClaims() {
         return true;
     }
 
     @Override
-    public int largestBatch() {
+    public int maxBatchSize() {
         // Three variables each; SQLite allows 32,766.
         return 1024;
     }

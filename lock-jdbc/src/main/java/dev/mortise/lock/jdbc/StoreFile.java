@@ -74,7 +74,7 @@ final class StoreFile {
     }
 
     /** Refuses what SQLite would not, or not clearly. */
-    void requireUsable(boolean again) throws SQLException {
+    void requireUsable(boolean reopening) throws SQLException {
         try {
             if (!Files.readAttributes(folder(), BasicFileAttributes.class).isDirectory()) {
                 throw new Refusal(folder() + " is not a folder", "use the path of a file in a folder", null);
@@ -93,7 +93,7 @@ final class StoreFile {
         }
         boolean leftLog = size(Path.of(path + "-wal")) > 0;
         boolean gone = size(path) <= 0;
-        if (gone && again) {
+        if (gone && reopening) {
             throw new Refusal(
                     "the file no longer exists",
                     "put " + path + " back; or reopen the store, which creates an empty file",

@@ -61,11 +61,11 @@ final class StoredLayout {
     }
 
     /** Returns the only row of a lookup, or null. Refuses a row of an unknown format or strategy. */
-    static @Nullable Row ownRow(List<Row> rows, String store, String tried) {
+    static @Nullable Row knownRow(List<Row> rows, String store, String operation) {
         if (rows.isEmpty()) {
             return null;
         }
-        rows.get(0).requireOurs(store, tried);
+        rows.get(0).requireKnownFormat(store, operation);
         return rows.get(0);
     }
 }

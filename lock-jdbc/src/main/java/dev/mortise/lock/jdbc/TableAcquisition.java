@@ -23,10 +23,10 @@ final class TableAcquisition {
     /**
      * Names recently seen held. Their next attempt reads first, because a losing write can wait for a database lock.
      */
-    private final Set<String> heldLately = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
+    private final Set<String> recentlyHeld = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
     /** Names that this client released lately, and that it has not seen held since. */
-    private final Set<String> freeLately = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
+    private final Set<String> recentlyReleased = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
     private final Dialect dialect;
     private final TableConnections connections;
@@ -45,50 +45,50 @@ final class TableAcquisition {
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         String name = StoredLayout.encode(claim.name());
-        String tried = "acquire " + name;
+        String operation = "acquire " + name;
         Call call = connections.forAcquire(patience);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        if (heldLately.contains(name)) {
-            Row row = connections.look(tried, name, call);
+        if (recentlyHeld.contains(name)) {
+            Row row = connections.lookUp(operation, name, call);
             // If the row is ours, the grant's response was lost: repeat the request.
             if (row != null && row.live() && !claim.owner().equals(row.owner)) {
-                return held(tried, name, row, call);
+                return held(operation, name, row, call);
             }
         }
-        String acquire = freeLately.remove(name)
+        String acquire = recentlyReleased.remove(name)
                 ? dialect.statements().acquireAtOnce()
                 : dialect.statements().texts().acquire();
-        Optional<Grant> grant = connections.send(tried, Effect.WRITE, call, (db, since) -> {
+        Optional<Grant> grant = connections.send(operation, Effect.WRITE, call, (db, since) -> {
             return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), lease))
                     .map(token -> claim.granted(Duration.ofMillis(lease), token, since));
         });
         if (grant.isPresent()) {
-            heldLately.remove(name);
+            recentlyHeld.remove(name);
             return Attempt.granted(grant.get());
         }
-        Row row = connections.look(tried, name, call);
+        Row row = connections.lookUp(operation, name, call);
         if (row == null || !row.live()) {
             // It has ended since: the caller may come back at once.
             return Attempt.held(PAUSE, Duration.ZERO);
         }
-        heldLately.add(name);
-        return held(tried, name, row, call);
+        recentlyHeld.add(name);
+        return held(operation, name, row, call);
     }
 
-    private Attempt held(String tried, String name, Row row, Call call) throws InterruptedException {
-        long rest = row.rest;
-        if (rest > row.lease + 1) {
+    private Attempt held(String operation, String name, Row row, Call call) throws InterruptedException {
+        long remaining = row.remaining;
+        if (remaining > row.lease + 1) {
             // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
             // deadline.
-            connections.send(tried, Effect.NONE, call, (db, since) -> {
+            connections.send(operation, Effect.NONE, call, (db, since) -> {
                 dialect.statements().clamp(db, name, String.valueOf(row.owner));
                 return true;
             });
-            rest = row.lease + 1;
+            remaining = row.lease + 1;
         }
-        return Attempt.held(PAUSE, Duration.ofMillis(rest));
+        return Attempt.held(PAUSE, Duration.ofMillis(remaining));
     }
 
     Optional<Grant> adopt(Grant held, Claim heir) {
@@ -97,29 +97,29 @@ final class TableAcquisition {
         }
         long lease = RowGuarantees.leaseMillis(dialect.guarantees(), heir);
         String name = StoredLayout.encode(heir.name());
-        String tried = "adopt " + name;
+        String operation = "adopt " + name;
         return connections.uninterrupted(call -> {
             Optional<Grant> grant = connections.send(
-                    tried,
+                    operation,
                     Effect.WRITE,
                     call,
                     (db, since) -> Optional.ofNullable(dialect.statements().adopt(db, name, held, heir.owner(), lease))
                             .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
             if (grant.isEmpty()) {
                 // Throws if the row has an unknown format or strategy.
-                connections.look(tried, name, call);
+                connections.lookUp(operation, name, call);
             }
             return grant;
         });
     }
 
     void onReleased(String encodedName) {
-        freeLately.add(encodedName);
+        recentlyReleased.add(encodedName);
     }
 
     /** For tests: how many names are remembered as held. */
     int remembered() {
-        return Math.max(heldLately.size(), freeLately.size());
+        return Math.max(recentlyHeld.size(), recentlyReleased.size());
     }
 
     @SuppressWarnings("serial") // Nobody serializes it.

@@ -45,15 +45,15 @@ final class TableBackend implements LockBackend, ServerVersions {
     /** Connects at once, so that what is wrong with the database is found out here. */
     static TableBackend open(Dialect dialect, BackendContext context) {
         return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout()), dialect.sessions())
-                .opened();
+                .connect();
     }
 
     /** Closes this if the database cannot be used. */
-    TableBackend opened() {
+    TableBackend connect() {
         try {
             connections.open();
             if (dialect instanceof ServerDialect) {
-                rehearse();
+                probeStatements();
             }
             return this;
         } catch (RuntimeException e) {
@@ -66,7 +66,7 @@ final class TableBackend implements LockBackend, ServerVersions {
      * Sends each kind of statement for a claim that does not exist, which writes nothing. A driver option, server mode or
      * proxy that breaks one is then reported at connect, and not as a lost lease.
      */
-    private void rehearse() {
+    private void probeStatements() {
         String name = "mortise-probe \"'\\";
         Claim claim = Claim.of(name, "probe~" + UUID.randomUUID(), guarantees().shortestLease());
         Grant grant = claim.granted(claim.lease(), 1, 0);
@@ -142,7 +142,7 @@ final class TableBackend implements LockBackend, ServerVersions {
         String encoded = StoredLayout.encode(Claim.requireName(name));
         Row row = connections
                 .uninterrupted(
-                        call -> Optional.ofNullable(connections.look("read the holder of " + encoded, encoded, call)))
+                        call -> Optional.ofNullable(connections.lookUp("read the holder of " + encoded, encoded, call)))
                 .orElse(null);
         return row != null && row.live() ? Optional.of(row.holder()) : Optional.empty();
     }

@@ -88,13 +88,13 @@ final class TableConnections {
         return uninterrupted(others, context.callTimeout(), steps);
     }
 
-    <T> T uninterrupted(String tried, Effect effect, Work<T> work) {
-        return uninterrupted(call -> send(tried, effect, call, work));
+    <T> T uninterrupted(String operation, Effect effect, Work<T> work) {
+        return uninterrupted(call -> send(operation, effect, call, work));
     }
 
     /** As the last part of a call, of which this much is left. */
-    <T> T uninterrupted(Duration left, String tried, Effect effect, Work<T> work) {
-        return uninterrupted(others, left, call -> send(tried, effect, call, work));
+    <T> T uninterrupted(Duration left, String operation, Effect effect, Work<T> work) {
+        return uninterrupted(others, left, call -> send(operation, effect, call, work));
     }
 
     private <T> T uninterrupted(Lane lane, Duration limit, Steps<T> steps) {
@@ -107,26 +107,26 @@ final class TableConnections {
 
     /** A row of our format, or null if the name has none. */
     @Nullable
-    Row look(String tried, String name, Call call) throws InterruptedException {
+    Row lookUp(String operation, String name, Call call) throws InterruptedException {
         List<Row> rows = send(
-                tried,
+                operation,
                 Effect.NONE,
                 call,
-                (db, since) -> db.query(dialect.statements().texts().look(), Row::new, name));
-        return StoredLayout.ownRow(rows, dialect.store(), tried);
+                (db, since) -> db.query(dialect.statements().texts().lookUp(), Row::new, name));
+        return StoredLayout.knownRow(rows, dialect.store(), operation);
     }
 
     /** Does the work in its turn, again and again while the database is busy with others, until the wait is over. */
-    <T> T send(String tried, Effect effect, Call call, Work<T> work) throws InterruptedException {
+    <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP;
         long openingSleep = FIRST_OPENING_SLEEP;
         for (boolean first = true; ; first = false) {
             if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
                 throw closed
-                        ? Failures.closed(dialect.store(), tried)
+                        ? Failures.closed(dialect.store(), operation)
                         : Failures.timeout(
                                 dialect.store(),
-                                tried,
+                                operation,
                                 "other calls of this client kept the connection for too long",
                                 dialect.sessions() == 1
                                         ? "look for a slow or hanging disk"
@@ -136,20 +136,20 @@ final class TableConnections {
             }
             Busy busy;
             try {
-                return attempt(tried, effect, call, work, first);
+                return attempt(operation, effect, call, work, first);
             } catch (Busy e) {
                 busy = e;
             } finally {
                 call.lane.turns.release();
             }
-            long nap = busy.opening ? openingSleep : sleep;
+            long delay = busy.opening ? openingSleep : sleep;
             // Between a half and one and a half, so that clients do not march in step.
             long least = Math.min(
-                    dialect.errors().leastNanos(), context.callTimeout().toNanos() / 2);
+                    dialect.errors().minRetryNanos(), context.callTimeout().toNanos() / 2);
             if (limit(call) <= least || call.deadline.isOver()) {
-                throw Failures.of(dialect, tried, busy.cause, false);
+                throw Failures.of(dialect, operation, busy.cause, false);
             }
-            call.deadline.pause(nap / 2 + ThreadLocalRandom.current().nextLong(nap));
+            call.deadline.pause(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
             if (busy.opening) {
                 openingSleep = Math.min(openingSleep * 2, LONGEST_OPENING_SLEEP);
             } else {
@@ -158,18 +158,18 @@ final class TableConnections {
         }
     }
 
-    private <T> T attempt(String tried, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
+    private <T> T attempt(String operation, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
         boolean sent = false;
         PreparedConnection db = null;
         boolean keep = false;
         try {
             if (closed) {
-                throw Failures.closed(dialect.store(), tried);
+                throw Failures.closed(dialect.store(), operation);
             }
             db = source.borrow(limit(call));
             db.session.limit(limit(call));
             // Half of what is left: the database gives a wait up, and says so, before we do.
-            db.waits = dialect.statements().limitsWaits()
+            db.lockWaitMillis = dialect.statements().limitsWaits()
                     ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
                     : 0;
             sent = true;
@@ -190,10 +190,10 @@ final class TableConnections {
             return answer;
         } catch (SQLException e) {
             if (closed && !sent) {
-                throw Failures.closed(dialect.store(), tried);
+                throw Failures.closed(dialect.store(), operation);
             }
             if (dialect.errors().isBroken(e) && db != null) {
-                source.distrustIdle();
+                source.discardIdle();
             }
             if (dialect.errors().isBusy(e)) {
                 keep = !dialect.errors().isBroken(e);
@@ -205,7 +205,7 @@ final class TableConnections {
             }
             throw Failures.of(
                     dialect,
-                    tried,
+                    operation,
                     e,
                     sent && effect == Effect.WRITE && dialect.errors().mayHaveTakenEffect(e));
         } finally {

@@ -38,9 +38,9 @@ final class TableRenewalBatch {
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         List<String> keys = new ArrayList<>(asked.keySet());
-        for (int from = 0; from < keys.size(); from += dialect.statements().largestBatch()) {
+        for (int from = 0; from < keys.size(); from += dialect.statements().maxBatchSize()) {
             List<String> batch = keys.subList(
-                    from, Math.min(keys.size(), from + dialect.statements().largestBatch()));
+                    from, Math.min(keys.size(), from + dialect.statements().maxBatchSize()));
             try {
                 renew(batch, asked, call, live, ended);
             } catch (LockStoreException e) {
@@ -56,20 +56,20 @@ final class TableRenewalBatch {
 
     private void renew(List<String> keys, Map<String, Grant> asked, Call call, List<Grant> live, List<Grant> ended)
             throws InterruptedException {
-        Set<String> silent = new LinkedHashSet<>(keys);
-        ask(dialect.statements()::renew, silent, asked, call, live, ended);
-        if (dialect.statements().silenceMeansEnded()) {
+        Set<String> unanswered = new LinkedHashSet<>(keys);
+        ask(dialect.statements()::renew, unanswered, asked, call, live, ended);
+        if (dialect.statements().omitsEndedClaims()) {
             // The statement has committed, so a grant that it did not renew has ended.
-            silent.forEach(key -> ended.add(grant(asked, key)));
-        } else if (!silent.isEmpty()) {
+            unanswered.forEach(key -> ended.add(grant(asked, key)));
+        } else if (!unanswered.isEmpty()) {
             // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
-                Query whether = dialect.statements()
-                        .ended(silent.stream().map(key -> grant(asked, key)).toList());
-                if (whether != null) {
-                    ask((db, grants, reader) -> db.query(whether, reader), silent, asked, call, live, ended);
+                Query endedQuery = dialect.statements()
+                        .ended(unanswered.stream().map(key -> grant(asked, key)).toList());
+                if (endedQuery != null) {
+                    ask((db, grants, reader) -> db.query(endedQuery, reader), unanswered, asked, call, live, ended);
                 }
-                ask(dialect.statements()::renew, silent, asked, call, live, ended);
+                ask(dialect.statements()::renew, unanswered, asked, call, live, ended);
             } catch (LockStoreException e) {
                 System.getLogger(TableRenewalBatch.class.getName())
                         .log(System.Logger.Level.DEBUG, "renew once more", e);
@@ -95,9 +95,9 @@ final class TableRenewalBatch {
             return;
         }
         List<Grant> grants = keys.stream().map(key -> grant(asked, key)).collect(Collectors.toList());
-        String tried = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
+        String operation = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
         List<Renewed> answers = connections.send(
-                tried, Effect.WRITE, call, (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
+                operation, Effect.WRITE, call, (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
         for (Renewed answer : answers) {
             if (keys.remove(answer.key)) {
                 Grant grant = grant(asked, answer.key);

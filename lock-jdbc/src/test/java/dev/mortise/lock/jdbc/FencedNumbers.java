@@ -29,7 +29,7 @@ public final class FencedNumbers implements ProtectedResource {
                 case "SQLite" -> SqliteDialect.DDL;
                 case "PostgreSQL" -> PostgresDialect.DDL;
                 case "MariaDB" -> MariaDbDialect.DDL;
-                case "MySQL" -> MySqlDialect.MYSQL_DDL;
+                case "MySQL" -> MySqlDialect.DDL;
                 default -> H2Dialect.DDL;
             };
             statement.execute(Ddl.createTable(ddl, "mortise_fence"));

@@ -76,7 +76,7 @@ class MariaDbAdvisoryTest {
     // ---- The server's side
 
     private String key(String name) {
-        return NamedLockDialect.key(store.database, LockTable.USUAL_NAME, StoredLayout.encode(name));
+        return NamedLockDialect.key(store.database, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
     }
 
     /** The session that has the name's key; 0 if none has. Seen over another connection. */
@@ -120,13 +120,13 @@ class MariaDbAdvisoryTest {
      */
     @Test
     void keysAreForEver() {
-        assertThat(NamedLockDialect.key("app", LockTable.USUAL_NAME, "invoice-42"))
+        assertThat(NamedLockDialect.key("app", LockTable.DEFAULT_NAME, "invoice-42"))
                 .isEqualTo("mortise_4fec7c7f1e3a391c799d3891002b0b352f794f33");
-        assertThat(NamedLockDialect.key("app", LockTable.USUAL_NAME, "a".repeat(1536)))
+        assertThat(NamedLockDialect.key("app", LockTable.DEFAULT_NAME, "a".repeat(1536)))
                 .hasSize(48)
                 .matches("[a-z0-9_]+");
-        assertThat(NamedLockDialect.key("app", LockTable.USUAL_NAME, "a"))
-                .isNotEqualTo(NamedLockDialect.key("appa", LockTable.USUAL_NAME, ""));
+        assertThat(NamedLockDialect.key("app", LockTable.DEFAULT_NAME, "a"))
+                .isNotEqualTo(NamedLockDialect.key("appa", LockTable.DEFAULT_NAME, ""));
     }
 
     /** Two databases of a server do not exclude each other, though GET_LOCK is the whole server's. */

@@ -125,9 +125,9 @@ class MariaDbBusyTest extends ServerBusySuite<MariaDbStore> {
                 killedAtRandom(each);
             }
             await().until(() -> advisory.number("SELECT IFNULL(IS_USED_LOCK('"
-                            + NamedLockDialect.key(advisory.database, LockTable.USUAL_NAME, "a")
+                            + NamedLockDialect.key(advisory.database, LockTable.DEFAULT_NAME, "a")
                             + "'), 0) + IFNULL(IS_USED_LOCK('"
-                            + NamedLockDialect.key(advisory.database, LockTable.USUAL_NAME, "b") + "'), 0)")
+                            + NamedLockDialect.key(advisory.database, LockTable.DEFAULT_NAME, "b") + "'), 0)")
                     == 0);
         }
     }

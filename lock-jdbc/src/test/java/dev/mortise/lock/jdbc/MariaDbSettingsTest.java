@@ -246,7 +246,7 @@ class MariaDbSettingsTest {
         LockBackend client = open("", "table");
         granted(client, claim("a"));
         granted(client, claim("b"));
-        MariaDbStatements texts = new MariaDbStatements(store.database, LockTable.USUAL_NAME, "table", false);
+        MariaDbStatements texts = new MariaDbStatements(store.database, LockTable.DEFAULT_NAME, "table", false);
         for (String sql : List.of(texts.renew, texts.ended)) {
             List<List<String>> rows = server.rows("EXPLAIN " + sql.replace("?", "'[[\"a\", \"owner\", 1]]'")).stream()
                     .filter(row -> "l".equals(row.get(2)))
@@ -364,7 +364,7 @@ class MariaDbSettingsTest {
                             dialect.statements().texts().acquire(),
                             dialect.statements().acquireParameters("x1", "o~1", 1000L)))
                     .isLessThan(10);
-            assertThat(rows(c, dialect.statements().texts().look(), "x1")).isLessThan(10);
+            assertThat(rows(c, dialect.statements().texts().lookUp(), "x1")).isLessThan(10);
             assertThat(rows(c, dialect.statements().texts().release(), "x1", "o~1"))
                     .isLessThan(10);
             assertThat(rows(c, dialect.statements().texts().clamp(), "x1", "o~1"))

@@ -56,7 +56,7 @@ class PostgresAdvisoryStatementsTest {
                             }
 
                             @Override
-                            public boolean own() {
+                            public boolean ownsConnections() {
                                 return true;
                             }
 

@@ -73,7 +73,7 @@ class PostgresAdvisoryTest {
     // ---- The server's side ---------------------------------------------------------------------------------------
 
     private long key(String name) {
-        return AdvisoryDialect.hash(store.schema, LockTable.USUAL_NAME, StoredLayout.encode(name));
+        return AdvisoryDialect.hash(store.schema, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
     }
 
     private String locks(String name, boolean granted) {
@@ -122,10 +122,10 @@ class PostgresAdvisoryTest {
     /** The derivation of a key is frozen: with another, two versions would not exclude each other in the queue. */
     @Test
     void keysAreForEver() {
-        assertThat(AdvisoryDialect.hash("public", LockTable.USUAL_NAME, "invoice-42"))
+        assertThat(AdvisoryDialect.hash("public", LockTable.DEFAULT_NAME, "invoice-42"))
                 .isEqualTo(-7237136346490622620L);
-        assertThat(AdvisoryDialect.hash("public", LockTable.USUAL_NAME, "a"))
-                .isNotEqualTo(AdvisoryDialect.hash("publica", LockTable.USUAL_NAME, ""));
+        assertThat(AdvisoryDialect.hash("public", LockTable.DEFAULT_NAME, "a"))
+                .isNotEqualTo(AdvisoryDialect.hash("publica", LockTable.DEFAULT_NAME, ""));
     }
 
     /** A stranger, or another name, has this number as a key: it costs a moment, and decides nothing. */
@@ -468,18 +468,18 @@ class PostgresAdvisoryTest {
     void noMoreThanEightWait() throws Exception {
         rival = store.client(Map.of("sessions", "20"));
         client = store.client(Map.of("sessions", "20"));
-        for (int i = 0; i < Claims.WAITING; i++) {
+        for (int i = 0; i < Claims.MAX_WAITERS; i++) {
             granted(client, claim("n" + i));
             assertThat(waiter(rival, claim("n" + i), LONG)).isNotNull();
         }
         String all = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted";
-        await().until(() -> number(all) == Claims.WAITING);
+        await().until(() -> number(all) == Claims.MAX_WAITERS);
         granted(client, claim("m"));
         assertThat(waiter(rival, claim("m"), LONG).get(10, TimeUnit.SECONDS).grant())
                 .isEmpty();
         // And what needs no wait is as before.
         granted(rival, claim("free"));
-        await().until(() -> number(all) == Claims.WAITING);
+        await().until(() -> number(all) == Claims.MAX_WAITERS);
         rival.close();
     }
 

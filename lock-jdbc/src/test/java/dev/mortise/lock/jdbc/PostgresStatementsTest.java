@@ -180,7 +180,7 @@ class PostgresStatementsTest {
                 assertThat(plan(connection, dialect.statements().texts().acquire(), "x1", "o~1", 1000L, "250"))
                         .doesNotContain("Seq Scan on mortise_lock");
                 for (String sql : List.of(
-                        dialect.statements().texts().look(),
+                        dialect.statements().texts().lookUp(),
                         dialect.statements().texts().release(),
                         dialect.statements().texts().clamp())) {
                     assertThat(plan(connection, sql, "x1", "o~1", "250")).doesNotContain("Seq Scan on mortise_lock");

@@ -162,7 +162,7 @@ class StatementsTest {
         SqliteDialect dialect = new SqliteDialect(new SqliteStore(Path.of("x")).uri());
         return List.of(
                 dialect.statements().texts().acquire(),
-                dialect.statements().texts().look(),
+                dialect.statements().texts().lookUp(),
                 SqliteStatements.renew(1),
                 SqliteStatements.renew(1024),
                 dialect.statements().texts().release(),
