@@ -9,11 +9,14 @@ import java.util.Objects;
 
 /** Reads statements from the bundled {@code .sql} files. */
 final class Ddl {
+    /** Users extract the files from the jar by this path, so it must not change. */
+    private static final String FOLDER = "/dev/mortise/lock/jdbc/";
+
     private Ddl() {}
 
     /** The statement that makes {@code table}, from the DDL that is shipped as {@code resource}. */
     static String createTable(String resource, String table) {
-        try (InputStream in = Objects.requireNonNull(Ddl.class.getResourceAsStream(resource), resource)) {
+        try (InputStream in = Objects.requireNonNull(Ddl.class.getResourceAsStream(FOLDER + resource), resource)) {
             String text = new String(in.readAllBytes(), StandardCharsets.UTF_8).replaceAll("(?m)--.*$", "");
             for (String statement : text.split(";", -1)) {
                 String stripped = statement.strip();
