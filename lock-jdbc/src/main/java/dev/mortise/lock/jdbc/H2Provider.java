@@ -1,10 +1,15 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.H2Url.SCHEME;
-import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ProviderOptions.TABLE_STRATEGY;
-import static dev.mortise.lock.jdbc.ProviderOptions.USER;
+import static dev.mortise.lock.jdbc.internal.h2.H2Url.SCHEME;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.TABLE_STRATEGY;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.USER;
 
+import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
+import dev.mortise.lock.jdbc.internal.h2.H2Url;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;

@@ -7,6 +7,8 @@ import static dev.mortise.lock.jdbc.JdbcTransactionLock.explained;
 import static dev.mortise.lock.jdbc.JdbcTransactionLock.left;
 import static dev.mortise.lock.jdbc.JdbcTransactionLock.pause;
 
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MySqlDialect;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;

@@ -1,5 +1,10 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.h2.H2Errors;
+import dev.mortise.lock.jdbc.internal.sql.Ddl;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteErrors;
 import dev.mortise.lock.spi.Claim;
 import java.sql.Connection;
 import java.sql.PreparedStatement;

@@ -1,7 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ProviderOptions.TABLE_STRATEGY;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.TABLE_STRATEGY;
 
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;

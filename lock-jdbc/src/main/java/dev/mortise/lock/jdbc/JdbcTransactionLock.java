@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Claim;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

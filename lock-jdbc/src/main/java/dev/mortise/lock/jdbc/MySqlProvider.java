@@ -1,10 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.ProviderOptions.PASSWORD;
-import static dev.mortise.lock.jdbc.ProviderOptions.SESSIONS;
-import static dev.mortise.lock.jdbc.ProviderOptions.STRATEGY;
-import static dev.mortise.lock.jdbc.ProviderOptions.USER;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.SESSIONS;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.STRATEGY;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.USER;
 
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;

@@ -6,6 +6,12 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MySqlAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -10,6 +10,7 @@ import static org.awaitility.Awaitility.await;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.connection.MinimalDataSource;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.InvocationTargetException;

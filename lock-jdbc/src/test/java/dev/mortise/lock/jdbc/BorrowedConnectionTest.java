@@ -13,6 +13,7 @@ import com.mchange.v2.c3p0.ComboPooledDataSource;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Path;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
+import dev.mortise.lock.jdbc.internal.sql.Ddl;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.ResultSet;

@@ -1,5 +1,11 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MySqlDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
+import dev.mortise.lock.jdbc.internal.sql.Ddl;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.tck.ProtectedResource;
 import java.sql.Connection;
 import java.sql.DriverManager;

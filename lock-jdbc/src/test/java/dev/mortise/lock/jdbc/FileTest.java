@@ -10,6 +10,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.jdbc.internal.sqlite.StoreFile;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;

@@ -16,6 +16,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;

@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
+import dev.mortise.lock.jdbc.internal.h2.H2Url;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.testing.ServerProcess;

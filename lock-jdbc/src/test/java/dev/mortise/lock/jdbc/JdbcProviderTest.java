@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;

@@ -8,6 +8,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.mysql.NamedLockDialect;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

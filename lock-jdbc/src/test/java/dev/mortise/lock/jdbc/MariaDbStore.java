@@ -1,5 +1,14 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.advisory.AdvisoryBackend;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MariaDbUrl;
+import dev.mortise.lock.jdbc.internal.mysql.MySqlAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.mysql.MySqlDialect;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;

@@ -9,6 +9,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.advisory.AdvisoryBackend;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -10,6 +10,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;

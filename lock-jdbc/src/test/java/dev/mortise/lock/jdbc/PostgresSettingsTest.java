@@ -15,6 +15,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -8,6 +8,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

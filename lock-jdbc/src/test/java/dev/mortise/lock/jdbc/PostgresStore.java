@@ -1,5 +1,11 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.advisory.AdvisoryBackend;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
+import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;

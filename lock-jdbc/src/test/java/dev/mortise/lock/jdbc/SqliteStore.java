@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.jdbc.internal.sqlite.StoreFile;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.StoreUri;
 import java.nio.file.Path;

@@ -8,6 +8,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.jdbc.internal.sqlite.SqliteStatements;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;

@@ -3,6 +3,12 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;

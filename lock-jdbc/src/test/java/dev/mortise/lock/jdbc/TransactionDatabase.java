@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
+import dev.mortise.lock.jdbc.internal.sql.Ddl;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;

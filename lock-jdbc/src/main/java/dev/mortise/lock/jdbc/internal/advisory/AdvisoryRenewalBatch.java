@@ -1,0 +1,204 @@
+package dev.mortise.lock.jdbc.internal.advisory;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect.RenewalResult;
+import dev.mortise.lock.jdbc.internal.sql.Failures;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.table.TableBackend;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Renewal;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+
+/**
+ * Renews advisory claims in parallel, each on its own session. A claim that has lost its session renews its row over
+ * another, and retakes the advisory lock if it is free. Claims that are rows alone are renewed in batches.
+ */
+final class AdvisoryRenewalBatch {
+    /** Renewals of one call that run at once. */
+    private static final int MAX_PARALLEL = 16;
+
+    private final AdvisoryDialect dialect;
+    private final BackendContext context;
+    private final AdvisorySessions sessions;
+    private final Claims claims;
+    private final TableBackend rows;
+
+    AdvisoryRenewalBatch(
+            AdvisoryDialect dialect,
+            BackendContext context,
+            AdvisorySessions sessions,
+            Claims claims,
+            TableBackend rows) {
+        this.rows = rows;
+        this.dialect = dialect;
+        this.context = context;
+        this.sessions = sessions;
+        this.claims = claims;
+    }
+
+    Renewal renew(Collection<Grant> grants) {
+        Deadline end = sessions.callEnd();
+        Queue<Renewal> results = new ConcurrentLinkedQueue<>();
+        Queue<LockStoreException> failures = new ConcurrentLinkedQueue<>();
+        // Removes duplicates.
+        Map<String, Grant> asked = new LinkedHashMap<>();
+        grants.forEach(grant -> asked.put(grant.name() + "\0" + grant.owner() + "\0" + grant.token(), grant));
+        Map<Boolean, List<Grant>> byState =
+                asked.values().stream().collect(Collectors.partitioningBy(grant -> claims.get(grant.claim()) != null));
+        Queue<Supplier<Renewal>> waiting = new ConcurrentLinkedQueue<>();
+        List<Grant> rowsAlone = Objects.requireNonNull(byState.get(false));
+        if (!rowsAlone.isEmpty()) {
+            waiting.add(() -> rows.renew(rowsAlone));
+        }
+        Objects.requireNonNull(byState.get(true)).forEach(grant -> waiting.add(() -> renewOne(grant, end)));
+        Runnable work = () -> {
+            for (Supplier<Renewal> next = waiting.poll(); next != null; next = waiting.poll()) {
+                try {
+                    results.add(next.get());
+                } catch (LockStoreException e) {
+                    failures.add(e);
+                }
+            }
+        };
+        if (waiting.size() == 1) {
+            work.run();
+        } else {
+            runInParallel(work, Math.min(MAX_PARALLEL, waiting.size()), end);
+        }
+        List<Grant> live = new ArrayList<>();
+        List<Grant> ended = new ArrayList<>();
+        for (Renewal result : results) {
+            live.addAll(result.live());
+            ended.addAll(result.ended());
+        }
+        LockStoreException failure = failures.peek();
+        if (failure != null && live.isEmpty() && ended.isEmpty()) {
+            throw failure;
+        }
+        return Renewal.of(live, ended);
+    }
+
+    /** Runs the work on several threads, and waits until the deadline. Unfinished work continues. */
+    private void runInParallel(Runnable work, int width, Deadline end) {
+        List<CompletableFuture<?>> all = new ArrayList<>();
+        for (int i = 0; i < width; i++) {
+            try {
+                all.add(CompletableFuture.runAsync(work, sessions.threads()));
+            } catch (RejectedExecutionException e) {
+                throw Failures.closed(dialect.store(), "renew");
+            }
+        }
+        try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(end.left()))) {
+            wait.await(CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)));
+        } catch (ExecutionException | InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private Renewal renewOne(Grant grant, Deadline end) {
+        ClaimState state = claims.get(grant.claim());
+        if (state != null) {
+            if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
+                return Renewal.of(List.of(), List.of());
+            }
+            try {
+                if (state.isGranted() && state.token() == grant.token()) {
+                    long lease = renew(state, dialect.key(StoredLayout.encode(grant.name())), grant, end)
+                            .lease();
+                    if (lease == 0) {
+                        claims.leave(grant.claim(), state);
+                    }
+                    return Renewal.of(
+                            lease > 0 ? List.of(grant.renewed(Duration.ofMillis(lease), state.since())) : List.of(),
+                            lease == 0 ? List.of(grant) : List.of());
+                }
+            } finally {
+                state.turn().unlock();
+            }
+        }
+        return rows.renew(List.of(grant));
+    }
+
+    private RenewalResult renewRow(AdvisorySession session, Grant grant) throws SQLException {
+        return new RenewalResult(dialect.renewRow(session.db(), grant), false);
+    }
+
+    /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */
+    RenewalResult renew(ClaimState state, Object key, Grant grant, Deadline end) {
+        String operation = "renew " + StoredLayout.encode(grant.name());
+        long lease = Math.max(1, grant.lease().toMillis());
+        SQLException last = null;
+        int silent = 0;
+        long delay = AdvisorySessions.FIRST_DELAY;
+        do {
+            AdvisorySession session = state.session();
+            boolean own = session != null;
+            boolean known = false;
+            RenewalResult kept = new RenewalResult(RenewalResult.UNKNOWN, false);
+            try {
+                sessions.requireOpen(operation);
+                if (session == null) {
+                    session = sessions.borrow(lease, end);
+                }
+                state.setBusySession(session);
+                sessions.limit(session, end);
+                long since = context.nanoTime();
+                kept = own ? dialect.renew(session.db(), key, grant) : renewRow(session, grant);
+                known = kept.lease() != RenewalResult.UNKNOWN;
+                if (kept.lease() > 0) {
+                    state.confirmed(since, kept.lease(), dialect.guarantees());
+                }
+                if (own) {
+                    if (kept.lease() == 0 || !kept.hasKey()) {
+                        // The session has only one of key and row.
+                        state.setSession(null);
+                        sessions.discard(session);
+                    }
+                } else if (kept.lease() > 0 && dialect.tryLock(session.db(), key)) {
+                    state.setSession(session);
+                } else {
+                    sessions.giveBack(state, session);
+                }
+                if (known || ++silent > 1) {
+                    // The row is locked, usually for a commit. One retry, then the result is unknown.
+                    return kept;
+                }
+            } catch (SQLException e) {
+                last = e;
+                // A lock timeout leaves the session and its key intact.
+                if (!own || !dialect.errors().isBusy(e) || dialect.errors().isBroken(e)) {
+                    state.setSession(null);
+                    sessions.discard(session);
+                }
+                if (known) {
+                    return kept;
+                }
+            } finally {
+                state.setBusySession(null);
+            }
+            end.pauseUninterruptibly(delay);
+            delay = Math.min(2 * delay, AdvisorySessions.LONGEST_DELAY);
+        } while (end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2));
+        if (last != null) {
+            throw Failures.of(dialect, operation, last, true);
+        }
+        return new RenewalResult(RenewalResult.UNKNOWN, false);
+    }
+}

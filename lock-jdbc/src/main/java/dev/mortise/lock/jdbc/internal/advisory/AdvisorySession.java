@@ -1,0 +1,52 @@
+package dev.mortise.lock.jdbc.internal.advisory;
+
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
+import java.sql.SQLException;
+import java.util.concurrent.TimeUnit;
+
+/** A database session of strategy {@code advisory}. One thread uses it at a time; any thread may abort it. */
+final class AdvisorySession {
+    private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
+
+    private final PreparedConnection db;
+
+    /** The idle time after which the server ends the session, in milliseconds. */
+    private long lease;
+
+    AdvisorySession(PreparedConnection db, long lease) {
+        this.db = db;
+        this.lease = lease;
+    }
+
+    PreparedConnection db() {
+        return db;
+    }
+
+    long lease() {
+        return lease;
+    }
+
+    void configure(AdvisoryDialect dialect, long lease) throws SQLException {
+        dialect.configure(db, lease);
+        this.lease = lease;
+    }
+
+    long age() {
+        return System.nanoTime() - db.returnedAt;
+    }
+
+    /** The client closes an idle session well before the server would. */
+    long longestIdle() {
+        return Math.min(LONGEST_IDLE, TimeUnit.MILLISECONDS.toNanos(lease) / 2);
+    }
+
+    /** Breaks the connection, so that no further statement can be sent over it. */
+    void abort() {
+        try {
+            db.session.connection().abort(Runnable::run);
+        } catch (SQLException e) {
+            System.getLogger(AdvisorySession.class.getName()).log(System.Logger.Level.DEBUG, "abort", e);
+        }
+    }
+}

@@ -1,0 +1,221 @@
+package dev.mortise.lock.jdbc.internal.advisory;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.connection.SessionSource;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.Failures;
+import dev.mortise.lock.jdbc.internal.sql.Row;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.spi.BackendContext;
+import java.sql.SQLException;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The pool of sessions for strategy {@code advisory}. Thread-safe.
+ *
+ * <p>A session returns to the pool only after the server has confirmed that it holds no advisory lock. After an error
+ * or an interrupt that is unknown, so the session is closed.
+ */
+final class AdvisorySessions implements SessionSource {
+    static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
+    static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(200);
+
+    /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
+    private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
+
+    /** A session that was not used for longer is tried before it is used. */
+    private static final long CHECK_AFTER_IDLE = TimeUnit.SECONDS.toNanos(1);
+
+    private final Map<PreparedConnection, AdvisorySession> all = new ConcurrentHashMap<>();
+
+    /** Those with no key that nobody uses, the latest used first. */
+    private final Deque<AdvisorySession> idle = new ConcurrentLinkedDeque<>();
+
+    /** In the time of {@link System#nanoTime}; 0 if none is to come. */
+    private final AtomicLong nextSweep = new AtomicLong();
+
+    private final ExecutorService threads = Threads.cachedPool("mortise-jdbc-session");
+    private volatile boolean reopening;
+    private volatile boolean closed;
+    private final AdvisoryDialect dialect;
+    private final BackendContext context;
+    private final Runnable onSweep;
+
+    AdvisorySessions(AdvisoryDialect dialect, BackendContext context, Runnable onSweep) {
+        this.dialect = dialect;
+        this.context = context;
+        this.onSweep = onSweep;
+    }
+
+    Executor threads() {
+        return threads;
+    }
+
+    @Override
+    public PreparedConnection borrow(long nanos) throws SQLException {
+        return borrow(0, Deadline.after(nanos)).db();
+    }
+
+    @Override
+    public void giveBack(PreparedConnection db, boolean healthy) {
+        AdvisorySession session = all.get(db);
+        if (healthy && session != null) {
+            giveBack(session);
+        } else {
+            all.remove(db);
+            db.session.close();
+        }
+    }
+
+    @Nullable
+    Row lookUp(AdvisorySession session, String operation, String name) throws SQLException {
+        return StoredLayout.knownRow(
+                session.db().query(dialect.statements().texts().lookUp(), Row::new, name), dialect.store(), operation);
+    }
+
+    /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */
+    AdvisorySession borrow(long lease, Deadline end) throws SQLException {
+        for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
+            if (session.age() > session.longestIdle()) {
+                discard(session);
+                continue;
+            }
+            try {
+                // A quarter at most: if it hangs, there must be time left for a new one.
+                limit(session, end.part(callNanos() / 4));
+                if (lease > 0 && session.lease() != lease) {
+                    session.configure(dialect, lease);
+                } else if (session.age() > CHECK_AFTER_IDLE) {
+                    session.db().session.requireAlive();
+                }
+                return session;
+            } catch (SQLException e) {
+                System.getLogger(AdvisorySessions.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
+                discard(session);
+                // The others were not used for even longer.
+                discardIdle();
+            }
+        }
+        long settled = lease > 0 ? lease : ROW_SESSION_MILLIS;
+        AdvisorySession session =
+                new AdvisorySession(new PreparedConnection(dialect.open(reopening, limited(end))), settled);
+        all.put(session.db(), session);
+        boolean kept = false;
+        try {
+            limit(session, end);
+            session.configure(dialect, settled);
+            reopening = true;
+            kept = true;
+            return session;
+        } finally {
+            if (!kept || closed) {
+                discard(session);
+            }
+        }
+    }
+
+    /** How long what follows may take, and how long it may wait for a row. */
+    void limit(AdvisorySession session, Deadline end) throws SQLException {
+        long left = limited(end);
+        session.db().session.limit(left);
+        // Half of it, so that the database gives up, and says so, before we do.
+        session.db().lockWaitMillis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(left / 2));
+    }
+
+    private long limited(Deadline end) {
+        return Math.max(1, Math.min(end.left(), callNanos()));
+    }
+
+    void giveBack(ClaimState state, AdvisorySession session) {
+        // First, because another call may borrow the session at once.
+        state.setBusySession(null);
+        giveBack(session);
+    }
+
+    /** A session that has no key. */
+    private void giveBack(AdvisorySession session) {
+        session.db().returnedAt = System.nanoTime();
+        idle.push(session);
+        if (closed) {
+            discardIdle();
+        } else {
+            sweepIn(session.longestIdle());
+        }
+    }
+
+    /** Closes a session whose state is unknown. */
+    void discard(@Nullable AdvisorySession session) {
+        if (session != null) {
+            all.remove(session.db());
+            // Not its statements one by one: some drivers would send a cancel for one that is under way.
+            session.db().session.close();
+        }
+    }
+
+    @Override
+    public void discardIdle() {
+        for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
+            discard(session);
+        }
+    }
+
+    void sweepIn(long nanos) {
+        long at = System.nanoTime() + nanos + 1;
+        long before = nextSweep.getAndUpdate(next -> next == 0 || at - next < 0 ? at : next);
+        if (!closed && (before == 0 || at - before < 0)) {
+            Executor later = CompletableFuture.delayedExecutor(nanos + 1, TimeUnit.NANOSECONDS, threads);
+            later.execute(() -> sweep(at));
+        }
+    }
+
+    /** Closes idle sessions before the server does, and lets the backend drop expired claims. */
+    private void sweep(long at) {
+        if (!nextSweep.compareAndSet(at, 0)) {
+            // An earlier sweep replaced this one, and schedules the next.
+            return;
+        }
+        for (AdvisorySession session : List.copyOf(idle)) {
+            if (session.age() > session.longestIdle() && idle.remove(session)) {
+                discard(session);
+            }
+        }
+        onSweep.run();
+        all.values().stream().mapToLong(AdvisorySession::longestIdle).min().ifPresent(this::sweepIn);
+    }
+
+    long callNanos() {
+        return context.callTimeout().toNanos();
+    }
+
+    Deadline callEnd() {
+        return Deadline.after(callNanos());
+    }
+
+    void requireOpen(String operation) {
+        if (closed) {
+            throw Failures.closed(dialect.store(), operation);
+        }
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        discardIdle();
+        // Calls in progress fail. Held claims keep their rows until they expire.
+        all.values().forEach(AdvisorySession::abort);
+        all.clear();
+        threads.shutdown();
+    }
+}

@@ -1,0 +1,100 @@
+package dev.mortise.lock.jdbc.internal.advisory;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.spi.Guarantees;
+import java.time.Duration;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What this client knows about one advisory claim. Calls for the claim take turns; every method except {@link
+ * #abortCall} requires the turn.
+ */
+final class ClaimState {
+    private final ReentrantLock turn = new ReentrantLock(true);
+
+    /** The session of the call in progress. Guarded by this object's monitor. */
+    private @Nullable AdvisorySession busy;
+
+    /** The session that holds the advisory lock, if any does. */
+    private @Nullable AdvisorySession session;
+
+    private boolean permit;
+    private boolean granted;
+    private long token;
+    private long since;
+    private Deadline leaseEnd = Deadline.after(0);
+    private Deadline certainEnd = leaseEnd;
+
+    ReentrantLock turn() {
+        return turn;
+    }
+
+    @Nullable
+    AdvisorySession session() {
+        return session;
+    }
+
+    long token() {
+        return token;
+    }
+
+    long since() {
+        return since;
+    }
+
+    void setSession(@Nullable AdvisorySession session) {
+        this.session = session;
+    }
+
+    boolean hasPermit() {
+        return permit;
+    }
+
+    void setPermit(boolean permit) {
+        this.permit = permit;
+    }
+
+    boolean isGranted() {
+        return granted;
+    }
+
+    void granted(@Nullable AdvisorySession session, long token) {
+        granted = true;
+        this.session = session;
+        this.token = token;
+    }
+
+    /** Records a confirmed grant or renewal that was sent at {@code since}. */
+    void confirmed(long since, long leaseMillis, Guarantees guarantees) {
+        Duration lease = Duration.ofMillis(leaseMillis);
+        this.since = since;
+        leaseEnd = Deadline.after(lease);
+        certainEnd = Deadline.after(guarantees.freedWithin(lease));
+    }
+
+    void ended() {
+        granted = false;
+    }
+
+    /** Whether the server may end the session at any moment. */
+    boolean isOver() {
+        return leaseEnd.isOver();
+    }
+
+    /** Whether the grant has certainly ended by the server's clock. */
+    boolean hasExpired() {
+        return granted && certainEnd.isOver();
+    }
+
+    synchronized void setBusySession(@Nullable AdvisorySession session) {
+        busy = session;
+    }
+
+    /** Aborts the session of the call in progress, and no other. */
+    synchronized void abortCall() {
+        if (busy != null) {
+            busy.abort();
+        }
+    }
+}

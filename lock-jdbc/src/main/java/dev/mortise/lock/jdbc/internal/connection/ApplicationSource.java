@@ -1,0 +1,100 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import dev.mortise.lock.LockStoreException;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import javax.sql.DataSource;
+
+/** Connections from the application's DataSource, borrowed on our own threads. Thread-safe. */
+public final class ApplicationSource implements ConnectionSource {
+    /** A pool that starts lazily needs time for its first connection. */
+    private static final Duration FIRST_BORROW_TIMEOUT = Duration.ofSeconds(10);
+
+    /** A DataSource that shares one connection returns it at once. */
+    private static final Duration SECOND_BORROW_TIMEOUT = Duration.ofMillis(250);
+
+    private static final Pattern SEVERAL_HOSTS = Pattern.compile("jdbc:(mysql|mariadb):[\\w:]*//[^/?]*,.*");
+
+    private final Connector connector = Connector.forPool(
+            "the DataSource gave no connection",
+            "check that the database runs and the pool has a free connection; locks are safest on a pool of their own");
+    private final DataSource dataSource;
+    private volatile String product = "";
+
+    /** Connects at once, to learn which database it is. */
+    public ApplicationSource(DataSource dataSource, Duration callTimeout) {
+        this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
+        try (Connection connection = connect(Math.max(FIRST_BORROW_TIMEOUT.toNanos(), callTimeout.toNanos()))) {
+            if (SEVERAL_HOSTS
+                    .matcher(String.valueOf(connection.getMetaData().getURL()))
+                    .matches()) {
+                System.getLogger(ApplicationSource.class.getName())
+                        .log(
+                                System.Logger.Level.WARNING,
+                                "the DataSource has several hosts; if two of them take writes, a lock can have two holders");
+            }
+        } catch (SQLException e) {
+            throw new LockStoreException(
+                    "a database by the application's DataSource",
+                    "open: " + e.getMessage(),
+                    "check that the database runs, and that the DataSource gives connections to any thread, without"
+                            + " a current tenant or transaction",
+                    false,
+                    e);
+        }
+    }
+
+    public String product() {
+        return product;
+    }
+
+    @Override
+    public String store() {
+        return product + " by the application's DataSource";
+    }
+
+    @Override
+    public boolean ownsConnections() {
+        return false;
+    }
+
+    @Override
+    public Connection connect(long nanos) throws SQLException {
+        return connector.connect(this::borrow, nanos);
+    }
+
+    private Connection borrow() throws SQLException {
+        Connection connection = dataSource.getConnection();
+        try {
+            // A lazy proxy chooses its connection at the first statement, which must be on this thread.
+            connection.createStatement().close();
+            if (product.isEmpty()) {
+                product = Drivers.product(connection);
+            }
+            return connection;
+        } catch (SQLException | RuntimeException e) {
+            try (connection) {
+                throw e;
+            }
+        }
+    }
+
+    /** Borrows a second connection while this one is out, and compares the driver's own objects. */
+    @Override
+    public boolean isExclusive(Connection connection) {
+        Object physical = Drivers.physical(connection);
+        if (physical == null) {
+            return false;
+        }
+        try (Connection other = connect(SECOND_BORROW_TIMEOUT.toNanos())) {
+            Object second = Drivers.physical(other);
+            return second != physical;
+        } catch (SQLException e) {
+            // The pool is exhausted, so it does not lend a connection twice.
+            return true;
+        }
+    }
+}

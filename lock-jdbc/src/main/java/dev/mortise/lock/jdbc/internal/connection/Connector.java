@@ -1,0 +1,189 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import dev.mortise.lock.internal.Deadline;
+import java.sql.Connection;
+import java.sql.Driver;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Objects;
+import java.util.Properties;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Gets connections from a driver or a pool under one time limit, on other threads. Drivers limit each step and address
+ * separately, and pools have their own limits. The threads inherit no thread-local state, so a DataSource cannot route by
+ * the caller's tenant or return the caller's transaction.
+ *
+ * <p>A connection that comes too late serves the next call, or an overloaded server would serve nobody. Each call starts
+ * its own attempt all the same, because an earlier one may never end. Thread-safe.
+ */
+public final class Connector {
+    /** No connection came in time. */
+    public static final class Timeout extends Refusal {
+        private static final long serialVersionUID = 1;
+
+        Timeout(String what, String advice) {
+            super(what, advice, null, true);
+        }
+    }
+
+    /** Bounds the threads that wait for a pool without a timeout. */
+    private static final int MAX_ATTEMPTS = 32;
+
+    /** A pool may be stuck validating a dropped connection, while it could give another. */
+    private static final int ATTEMPTS_PER_BORROW = 4;
+
+    private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(250);
+
+    private static final Executor THREADS =
+            new ThreadPoolExecutor(0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
+                Thread thread = new Thread(null, task, "mortise-jdbc-connect", 0, false);
+                thread.setDaemon(true);
+                return thread;
+            });
+
+    /** Longer than it takes a caller that was told of the silence to ask again; an idle connection is not trusted for longer either. */
+    public static final Duration KEEP_LATE = Duration.ofSeconds(1);
+
+    private final long keepLateNanos;
+    private final int attemptsPerCall;
+    private final String timeoutMessage;
+    private final String advice;
+    private final Semaphore attempts = new Semaphore(MAX_ATTEMPTS);
+
+    /** Those who wait, in the order of their coming. */
+    private final Deque<CompletableFuture<Connection>> callers = new ArrayDeque<>();
+
+    /** Connections for which nobody waited. */
+    private final Deque<Connection> late = new ArrayDeque<>();
+
+    /** For a driver. A connection that came too late waits for a call for {@code keepLateNanos}, and is then closed. */
+    public Connector(Duration keepLateNanos) {
+        this(
+                keepLateNanos,
+                1,
+                "the server did not answer",
+                "check that the server runs, and that no firewall blocks the connection");
+    }
+
+    private Connector(Duration keepLateNanos, int attemptsPerCall, String timeoutMessage, String advice) {
+        this.keepLateNanos = keepLateNanos.toNanos();
+        this.attemptsPerCall = attemptsPerCall;
+        this.timeoutMessage = timeoutMessage;
+        this.advice = advice;
+    }
+
+    /** For a pool. The arguments describe a timeout. */
+    static Connector forPool(String timeoutMessage, String advice) {
+        return new Connector(Duration.ZERO, ATTEMPTS_PER_BORROW, timeoutMessage, advice);
+    }
+
+    public Connection connect(Driver driver, String url, Properties properties, long nanos) throws SQLException {
+        return connect(
+                () -> {
+                    Connection connection = driver.connect(url, properties);
+                    if (connection == null) {
+                        throw new SQLException("the driver did not accept the URL");
+                    }
+                    return connection;
+                },
+                nanos);
+    }
+
+    /**
+     * Waits through interrupts.
+     *
+     * @throws SQLException as the source throws it, or a {@link Timeout}
+     */
+    Connection connect(Callable<Connection> source, long nanos) throws SQLException {
+        CompletableFuture<Connection> caller = new CompletableFuture<>();
+        synchronized (this) {
+            Connection there = late.poll();
+            if (there != null) {
+                return there;
+            }
+            callers.add(caller);
+        }
+        try (Deadline end = Deadline.uninterruptible(Duration.ofNanos(nanos))) {
+            do {
+                start(source, caller);
+                end.part(Math.max(SHORTEST_ATTEMPT, nanos / attemptsPerCall + 1))
+                        .await(caller);
+            } while (!caller.isDone() && !end.isOver());
+            if (!caller.isDone()) {
+                caller.completeExceptionally(new Timeout(
+                        timeoutMessage + " within " + TimeUnit.NANOSECONDS.toMillis(nanos) + " ms", advice));
+            }
+            return Objects.requireNonNull(end.await(caller));
+        } catch (ExecutionException e) {
+            Throwable cause = e.getCause() == null ? e : e.getCause();
+            throw cause instanceof SQLException sql
+                    ? sql
+                    : new SQLException("no connection (" + cause + ")", "08001", cause);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        } finally {
+            synchronized (this) {
+                callers.removeIf(each -> each == caller);
+            }
+        }
+    }
+
+    private void start(Callable<Connection> source, CompletableFuture<Connection> caller) {
+        if (!attempts.tryAcquire()) {
+            return;
+        }
+        try {
+            THREADS.execute(() -> {
+                try {
+                    give(source.call(), caller);
+                } catch (Throwable e) {
+                    caller.completeExceptionally(e);
+                } finally {
+                    attempts.release();
+                }
+            });
+        } catch (OutOfMemoryError e) {
+            // No more threads. Not thrown from here: the caller may have been given another one's connection by now.
+            attempts.release();
+            caller.completeExceptionally(e);
+        }
+    }
+
+    /** Ends the calls that wait now. */
+    synchronized void failWaiting(Exception failure) {
+        callers.forEach(caller -> caller.completeExceptionally(failure));
+    }
+
+    /** To who began it; if he has gone, to whoever has waited longest, or to who comes soon. */
+    private void give(Connection connection, CompletableFuture<Connection> own)
+            throws SQLException, InterruptedException {
+        synchronized (this) {
+            if (own.complete(connection)) {
+                return;
+            }
+            for (CompletableFuture<Connection> caller : callers) {
+                if (caller.complete(connection)) {
+                    return;
+                }
+            }
+            late.add(connection);
+        }
+        TimeUnit.NANOSECONDS.sleep(keepLateNanos);
+        synchronized (this) {
+            if (!late.remove(connection)) {
+                return;
+            }
+        }
+        connection.close();
+    }
+}

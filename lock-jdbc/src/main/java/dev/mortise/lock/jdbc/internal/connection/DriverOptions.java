@@ -1,0 +1,146 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.spi.Option;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.sql.Driver;
+import java.sql.DriverPropertyInfo;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** Reads the driver's options behind the ? of a URL. Errors show no value, because a driver's own would show the URL. */
+public final class DriverOptions {
+    /** A misspelling of one of these would silently select another table or strategy. */
+    private static final List<String> MORTISE_OPTIONS = Stream.concat(
+                    Stream.of(
+                            "strategy",
+                            "schema",
+                            "sessions",
+                            "table",
+                            "create-table",
+                            "user",
+                            "password",
+                            "password-file"),
+                    ClientOptions.ALL.stream().map(Option::name))
+            .toList();
+
+    private DriverOptions() {}
+
+    /** Refuses every option that the driver does not declare, or that has no value. */
+    public static void requireKnown(Driver driver, String url, String query) throws SQLException {
+        Map<String, String> known = known(driver, url);
+        for (String[] option : split(query)) {
+            String name = known.get(option[0].toLowerCase(Locale.ROOT));
+            if (name == null) {
+                throw new IllegalArgumentException(
+                        shown(option[0], query) + " in the JDBC URL is not known to the driver, which knows "
+                                + String.join(", ", known.values()));
+            }
+            if (option.length < 2 || option[1].isBlank()) {
+                throw new IllegalArgumentException("option '" + name + "' in the JDBC URL has no value");
+            }
+        }
+    }
+
+    /**
+     * Passes on undeclared options too, with a warning: socket factories and older spellings use them.
+     *
+     * @param decode whether the driver percent-decodes values
+     * @param alsoKnown undeclared options that need no warning, in lower case
+     */
+    public static Properties lenient(Driver driver, String url, String query, boolean decode, Set<String> alsoKnown)
+            throws SQLException {
+        Map<String, String> known = known(driver, url);
+        Properties properties = new Properties();
+        for (String[] option : split(query)) {
+            String lower = option[0].toLowerCase(Locale.ROOT);
+            String name = known.getOrDefault(lower, option[0]);
+            String shown = known.containsKey(lower) ? "option '" + name + "'" : shown(name, query);
+            if (!known.containsKey(lower) && !alsoKnown.contains(lower)) {
+                admitUnknown(lower, shown, option);
+            }
+            String value = option.length < 2 ? "" : option[1];
+            properties.setProperty(name, decode ? decode(shown, value) : value);
+        }
+        return properties;
+    }
+
+    private static void admitUnknown(String name, String shown, String[] option) {
+        String unknown = shown + " in the JDBC URL is not known to the driver";
+        // It may be the rest of a login, and the driver would then show another part of the password as the host.
+        if (String.join("=", option).contains("@")) {
+            throw new IllegalArgumentException(
+                    unknown + ", and has an @; write it %40, or give a login in the options user and password");
+        }
+        if (option.length < 2) {
+            throw new IllegalArgumentException(
+                    unknown + ", and has no value; a password with & in it belongs in the option password");
+        }
+        for (String ours : MORTISE_OPTIONS) {
+            if (distance(name, ours) <= (ours.length() > 5 ? 2 : 1)) {
+                throw new IllegalArgumentException(unknown + " or to this store; did you mean " + ours + "?");
+            }
+        }
+        System.getLogger(DriverOptions.class.getName()).log(System.Logger.Level.WARNING, unknown + "; it is passed on");
+    }
+
+    /** By the name in lower case. */
+    private static Map<String, String> known(Driver driver, String url) throws SQLException {
+        Map<String, String> known = new TreeMap<>();
+        for (DriverPropertyInfo info : driver.getPropertyInfo(url, new Properties())) {
+            known.put(info.name.toLowerCase(Locale.ROOT), info.name);
+        }
+        return known;
+    }
+
+    /** Each is a name, and a value if it has one. */
+    private static List<String[]> split(String query) {
+        List<String[]> options = new ArrayList<>();
+        for (String option : query.split("&", -1)) {
+            if (!option.isBlank()) {
+                String[] parts = option.split("=", 2);
+                parts[0] = parts[0].trim();
+                options.add(parts);
+            }
+        }
+        return options;
+    }
+
+    /** An unknown name may be the rest of a password that has an & in it. */
+    private static String shown(String name, String query) {
+        return query.matches("(?is).*(pass|pwd|secret|@).*") ? "an option" : "option '" + name + "'";
+    }
+
+    private static String decode(String shown, String value) {
+        try {
+            return URLDecoder.decode(value, StandardCharsets.UTF_8);
+        } catch (IllegalArgumentException e) {
+            // Without the cause, which quotes the value.
+            throw new IllegalArgumentException("in " + shown + " of the JDBC URL, % must be written %25");
+        }
+    }
+
+    /** The number of inserted, deleted or replaced characters between two words. */
+    private static int distance(String one, String other) {
+        int[] row = IntStream.rangeClosed(0, other.length()).toArray();
+        for (int i = 1; i <= one.length(); i++) {
+            int diagonal = row[0];
+            row[0] = i;
+            for (int j = 1; j <= other.length(); j++) {
+                int replaced = diagonal + (one.charAt(i - 1) == other.charAt(j - 1) ? 0 : 1);
+                diagonal = row[j];
+                row[j] = Math.min(replaced, Math.min(row[j], row[j - 1]) + 1);
+            }
+        }
+        return row[other.length()];
+    }
+}

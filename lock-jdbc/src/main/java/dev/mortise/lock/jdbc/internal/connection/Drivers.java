@@ -1,0 +1,119 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.Driver;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Iterator;
+import java.util.List;
+import java.util.ServiceConfigurationError;
+import java.util.ServiceLoader;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Finds JDBC drivers, and reaches their own connections. */
+public final class Drivers {
+    public static final String POSTGRES = "org.postgresql.PGConnection";
+    private static final String MARIADB = "org.mariadb.jdbc.Connection";
+    private static final String MYSQL = "com.mysql.cj.jdbc.JdbcConnection";
+    private static final String H2 = "org.h2.jdbc.JdbcConnection";
+
+    private Drivers() {}
+
+    /**
+     * The driver of this database. Not by DriverManager, which finds drivers of the class path only, not those of a
+     * plug-in or a web application; and by the names of the classes first, so that no other driver is initialized.
+     */
+    public static Driver find(String classes, String url, String database, String artifact) throws Refusal {
+        Iterator<ServiceLoader.Provider<Driver>> drivers =
+                ServiceLoader.load(Driver.class, Drivers.class.getClassLoader()).stream()
+                        .iterator();
+        Throwable broken = null;
+        while (true) {
+            try {
+                if (!drivers.hasNext()) {
+                    break;
+                }
+                ServiceLoader.Provider<Driver> provider = drivers.next();
+                if (!provider.type().getName().startsWith(classes)) {
+                    continue;
+                }
+                Driver driver = provider.get();
+                if (driver.acceptsURL(url)) {
+                    return driver;
+                }
+            } catch (SQLException | LinkageError | ServiceConfigurationError e) {
+                // Another one than ours, as a rule.
+                broken = e;
+            }
+        }
+        throw new Refusal(
+                "no JDBC driver for " + database + " was found"
+                        + (broken == null ? "" : ", and one cannot be loaded: " + broken),
+                "add " + artifact + " to the class path",
+                broken);
+    }
+
+    /** The server's product. MariaDB and MySQL work with each other's drivers, so the driver's own answer is not enough. */
+    public static String product(Connection connection) throws SQLException {
+        DatabaseMetaData database = connection.getMetaData();
+        String product = database.getDatabaseProductName();
+        if (!product.equals("MySQL")) {
+            return product;
+        }
+        // A proxy announces a version of its own.
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT @@version")) {
+            return row.next() && row.getString(1).contains("MariaDB") ? "MariaDB" : product;
+        }
+    }
+
+    /** The driver's own connection behind any wrappers, or null if the driver is unknown. */
+    public static @Nullable Connection physical(Connection connection) {
+        for (String type : List.of(POSTGRES, MARIADB, MYSQL, H2)) {
+            if (unwrap(connection, type) instanceof Connection own) {
+                return own;
+            }
+        }
+        return null;
+    }
+
+    /** The session id that MariaDB or MySQL announced at connect, or null if the driver is unknown. */
+    public static @Nullable Long announcedId(Connection connection) {
+        Object id = call(connection, MARIADB, "getThreadId");
+        return (Long) (id != null ? id : call(connection, MYSQL, "getId"));
+    }
+
+    /** Drivers and pools are known only at run time, so their types are named. */
+    private static @Nullable Object unwrap(Connection connection, String type) {
+        try {
+            return connection.unwrap(load(type));
+        } catch (ClassNotFoundException | SQLException | RuntimeException e) {
+            // c3p0 throws NullPointerException for a connection that it has discarded.
+            return null;
+        }
+    }
+
+    /** Calls a public method of the object of this type behind the connection. Returns null if there is none. */
+    public static @Nullable Object call(Connection connection, String type, String method, Object... primitives) {
+        return invoke(unwrap(connection, type), type, method, primitives);
+    }
+
+    /** Returns null if the target is null or the call fails. */
+    public static @Nullable Object invoke(@Nullable Object target, String type, String method, Object... primitives) {
+        Class<?>[] types = Stream.of(primitives)
+                .map(each -> each instanceof Boolean ? boolean.class : int.class)
+                .toArray(Class<?>[]::new);
+        try {
+            return target == null ? null : load(type).getMethod(method, types).invoke(target, primitives);
+        } catch (ReflectiveOperationException | IllegalArgumentException e) {
+            return null;
+        }
+    }
+
+    private static Class<?> load(String type) throws ClassNotFoundException {
+        return Class.forName(type, false, Drivers.class.getClassLoader());
+    }
+}

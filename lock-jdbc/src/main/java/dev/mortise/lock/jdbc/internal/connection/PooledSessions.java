@@ -1,0 +1,174 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import com.zaxxer.hikari.HikariConfig;
+import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Threads;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sessions from a HikariCP pool of our own. The pool is as large as all lanes of {@code TableConnections} together, so
+ * acquires cannot take the capacity of renewals.
+ */
+public final class PooledSessions implements SessionSource {
+    /** HikariCP's minimum for its timeouts. */
+    private static final long SHORTEST_MILLIS = 250;
+
+    private static final Duration LONGEST_IDLE = Duration.ofMinutes(1);
+
+    private final SessionFactory factory;
+    private final Function<Connection, Session> toSession;
+    private final Duration callTimeout;
+    private final Connector borrower = Connector.forPool(
+            "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
+
+    /** Released by every borrower, so that connections are only attempted for callers. */
+    private final Semaphore demand = new Semaphore(0);
+
+    /** Shared with HikariCP. */
+    private final ScheduledThreadPoolExecutor timer =
+            new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-jdbc-pool"));
+
+    private final Loans loans = new Loans(timer);
+
+    private final AtomicReference<@Nullable Connection> first = new AtomicReference<>();
+    private volatile @Nullable HikariDataSource pool;
+    private volatile boolean closed;
+
+    public PooledSessions(SessionFactory factory, Function<Connection, Session> toSession, Duration callTimeout) {
+        this.factory = factory;
+        this.toSession = toSession;
+        this.callTimeout = callTimeout;
+        timer.setRemoveOnCancelPolicy(true);
+    }
+
+    /** The first call, which opens the backend, must finish before others begin. */
+    @Override
+    public PreparedConnection borrow(long nanos) throws SQLException {
+        HikariDataSource known = pool;
+        if (known == null) {
+            first.set(factory.open(false, nanos).connection());
+            pool = new HikariDataSource(config());
+            // Loading the pool's classes is not the server's delay.
+            return borrow(Math.max(nanos, TimeUnit.SECONDS.toNanos(3)));
+        }
+        PreparedConnection recent = loans.take();
+        if (recent != null) {
+            return recent;
+        }
+        Connection connection = borrower.connect(
+                () -> {
+                    if (demand.availablePermits() == 0) {
+                        demand.release();
+                    }
+                    return known.getConnection();
+                },
+                nanos);
+        PreparedConnection db = new PreparedConnection(toSession.apply(connection));
+        loans.begin(db);
+        return db;
+    }
+
+    private HikariConfig config() {
+        long millis = Math.min(callTimeout.toMillis(), LONGEST_IDLE.toMillis());
+        HikariConfig config = new HikariConfig();
+        config.setDataSource(new PoolDataSource());
+        // Not used to connect. It makes HikariCP apply network timeouts synchronously, which Connector/J needs.
+        config.setJdbcUrl("jdbc:mysql:");
+        config.setPoolName("mortise-jdbc-pool");
+        config.setThreadFactory(Threads.factory("mortise-jdbc-pool"));
+        config.setScheduledExecutor(timer);
+        config.setMaximumPoolSize(factory.sessions());
+        config.setMinimumIdle(0);
+        config.setIdleTimeout(LONGEST_IDLE.toMillis());
+        config.setInitializationFailTimeout(-1);
+        config.setConnectionTimeout(Math.max(callTimeout.toMillis(), TimeUnit.SECONDS.toMillis(3)) + SHORTEST_MILLIS);
+        // A call has time to find that every connection is dead.
+        config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (factory.sessions() + 2)));
+        return config;
+    }
+
+    /**
+     * After a failed attempt HikariCP would back off for up to five seconds, and report the cause only as a timeout. This
+     * reports it to the waiting callers at once, and retries for the next one.
+     */
+    private final class PoolDataSource extends MinimalDataSource {
+        @Override
+        public Connection getConnection() throws SQLException {
+            Connection opened = first.getAndSet(null);
+            while (opened == null) {
+                if (closed) {
+                    throw new SQLException("the pool is closed");
+                }
+                try {
+                    opened = factory.open(true, callTimeout.toNanos()).connection();
+                } catch (Connector.Timeout e) {
+                    awaitDemand();
+                } catch (SQLException | RuntimeException e) {
+                    demand.drainPermits();
+                    borrower.failWaiting(e);
+                    awaitDemand();
+                }
+            }
+            return opened;
+        }
+
+        private void awaitDemand() {
+            if (!closed) {
+                demand.acquireUninterruptibly();
+            }
+        }
+    }
+
+    @Override
+    public void giveBack(PreparedConnection db, boolean healthy) {
+        if (!healthy) {
+            // This closes it. Returning it as well would make HikariCP reset a connection that it no longer has.
+            Objects.requireNonNull(pool).evictConnection(db.session.connection());
+        } else if (!loans.keep(db)) {
+            db.close();
+        }
+    }
+
+    @Override
+    public void discardIdle() {
+        HikariDataSource known = pool;
+        if (known != null && !closed) {
+            known.getHikariPoolMXBean().softEvictConnections();
+            loans.endAll();
+        }
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        demand.release();
+        borrower.failWaiting(new SQLException("the pool is closed"));
+    }
+
+    /** HikariCP aborts the connections in use. It can wait many seconds for a silent server, so this waits only briefly. */
+    @Override
+    public void closeRemaining() {
+        HikariDataSource known = pool;
+        if (known != null) {
+            CountDownLatch done = new CountDownLatch(1);
+            Threads.start("mortise-jdbc-pool-close", () -> {
+                loans.endAll();
+                known.close();
+                timer.shutdownNow();
+                done.countDown();
+            });
+            boolean unused = Deadline.after(callTimeout.dividedBy(2)).awaitUninterruptibly(done::await);
+        }
+    }
+}

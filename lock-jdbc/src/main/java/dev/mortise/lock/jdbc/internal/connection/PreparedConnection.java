@@ -1,0 +1,181 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.sql.DatabaseMetaData;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.SQLWarning;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** A connection with the statements prepared on it. Used by one thread at a time. */
+public final class PreparedConnection {
+    public final Session session;
+    private final Map<String, PreparedStatement> statements = new HashMap<>();
+
+    /** When it was given back last, in the time of {@link System#nanoTime}; 0 if it never was. */
+    public long returnedAt;
+
+    /** How long a statement may wait for a lock, in milliseconds; 0 where it does not wait. */
+    public long lockWaitMillis;
+
+    public PreparedConnection(Session session) {
+        this.session = session;
+    }
+
+    public interface Reader<T> {
+        T read(ResultSet row) throws SQLException;
+    }
+
+    public String serverVersion() throws SQLException {
+        DatabaseMetaData database = session.connection().getMetaData();
+        return database.getDatabaseProductName() + " " + database.getDatabaseProductVersion();
+    }
+
+    public void close() {
+        session.close(() -> {
+            for (PreparedStatement statement : statements.values()) {
+                try {
+                    statement.close();
+                } catch (SQLException e) {
+                    System.getLogger(PreparedConnection.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+                }
+            }
+        });
+    }
+
+    /** A statement that may wait for somebody else's lock. */
+    public <T> List<T> change(String sql, Reader<T> reader, Object... parameters) throws SQLException {
+        return query(sql, reader, lockWaitMillis == 0 ? parameters : withLockWait(parameters));
+    }
+
+    /** These parameters, and how long the statement may wait, as the last. */
+    public Object[] withLockWait(Object... parameters) {
+        Object[] more = Arrays.copyOf(parameters, parameters.length + 1);
+        more[parameters.length] = String.valueOf(lockWaitMillis);
+        return more;
+    }
+
+    /**
+     * Reads to the end: a statement that answers rows commits after the last one, and may still fail there.
+     *
+     * @throws SQLException also at a warning: a commit whose wait for its copies was cut short is told as a success with one
+     */
+    public <T> List<T> query(String sql, Reader<T> reader, Object... parameters) throws SQLException {
+        PreparedStatement statement = prepared(sql, parameters);
+        // Not executeQuery, with which Connector/J refuses INSERT … RETURNING.
+        execute(statement);
+        try (ResultSet rows = statement.getResultSet()) {
+            List<T> read = read(rows, reader);
+            requireNoWarning(statement);
+            return read;
+        }
+    }
+
+    public <T> List<T> query(Query query, Reader<T> reader) throws SQLException {
+        return query(query.sql(), reader, query.parameters().toArray());
+    }
+
+    /** Runs a statement that reports a value by {@code LAST_INSERT_ID(…)}. Returns null if it changed no row. */
+    public @Nullable Long updateWithId(String sql, Object... parameters) throws SQLException {
+        try (PreparedStatement statement =
+                session.connection().prepareStatement(sql, Statement.RETURN_GENERATED_KEYS)) {
+            bind(statement, parameters);
+            int changed = session.request(statement::executeUpdate);
+            requireNoWarning(statement);
+            if (changed == 0) {
+                return null;
+            }
+            try (ResultSet id = statement.getGeneratedKeys()) {
+                if (!id.next()) {
+                    throw new SQLException("the driver or a proxy dropped the result of LAST_INSERT_ID", "01000");
+                }
+                return id.getLong(1);
+            }
+        }
+    }
+
+    /** How many rows it found to change. */
+    public int update(String sql, Object... parameters) throws SQLException {
+        PreparedStatement statement = prepared(sql, parameters);
+        execute(statement);
+        int found = statement.getUpdateCount();
+        requireNoWarning(statement);
+        return found;
+    }
+
+    /**
+     * Statements in one request, carried out one after the other, each with a list of its own: the rows it answered, or a
+     * single one with the number of rows it found to change. Where one fails, what became of those before it is up to the
+     * database's rules for such requests.
+     */
+    public List<List<Object[]>> queries(String sql, Object... parameters) throws SQLException {
+        PreparedStatement statement = prepared(sql, parameters);
+        List<List<Object[]>> answers = new ArrayList<>();
+        for (boolean rowsCome = execute(statement);
+                rowsCome || statement.getUpdateCount() >= 0;
+                rowsCome = statement.getMoreResults()) {
+            if (!rowsCome) {
+                answers.add(List.<Object[]>of(new Object[] {statement.getUpdateCount()}));
+                continue;
+            }
+            try (ResultSet rows = statement.getResultSet()) {
+                int columns = rows.getMetaData().getColumnCount();
+                answers.add(read(rows, row -> {
+                    Object[] values = new Object[columns];
+                    for (int i = 0; i < columns; i++) {
+                        values[i] = row.getObject(i + 1);
+                    }
+                    return values;
+                }));
+            }
+        }
+        requireNoWarning(statement);
+        return answers;
+    }
+
+    /** Returns whether the first result has rows. */
+    private boolean execute(PreparedStatement statement) throws SQLException {
+        boolean rows = session.request(statement::execute);
+        return session.hasPreamble() ? statement.getMoreResults() : rows;
+    }
+
+    private static void requireNoWarning(Statement statement) throws SQLException {
+        for (SQLWarning each = statement.getWarnings(); each != null; each = each.getNextWarning()) {
+            // Notices have no class of their own: a role may ask for many.
+            if (!"00000".equals(each.getSQLState())) {
+                throw new SQLException("a warning: " + each.getMessage(), "01000", each);
+            }
+        }
+    }
+
+    private PreparedStatement prepared(String sql, Object... parameters) throws SQLException {
+        String limited = session.limited(sql);
+        PreparedStatement statement = statements.get(limited);
+        if (statement == null) {
+            statement = session.connection().prepareStatement(limited);
+            statements.put(limited, statement);
+        }
+        bind(statement, parameters);
+        return statement;
+    }
+
+    private static void bind(PreparedStatement statement, Object[] parameters) throws SQLException {
+        for (int i = 0; i < parameters.length; i++) {
+            statement.setObject(i + 1, parameters[i]);
+        }
+    }
+
+    private static <T> List<T> read(ResultSet rows, Reader<T> reader) throws SQLException {
+        List<T> read = new ArrayList<>();
+        while (rows.next()) {
+            read.add(reader.read(rows));
+        }
+        return read;
+    }
+}

@@ -1,0 +1,6 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.util.List;
+
+/** A statement and its parameters. */
+public record Query(String sql, List<?> parameters) {}

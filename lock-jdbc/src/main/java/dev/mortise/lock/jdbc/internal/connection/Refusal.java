@@ -1,0 +1,35 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.sql.SQLException;
+import org.jspecify.annotations.Nullable;
+
+/** What we find wrong with a database ourselves, before or instead of its driver, with what to do about it. */
+public class Refusal extends SQLException {
+    private static final long serialVersionUID = 1;
+
+    private final String advice;
+    private final boolean temporary;
+
+    public Refusal(String what, String advice, @Nullable Throwable cause) {
+        this(what, advice, cause, false);
+    }
+
+    Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
+        super(what, cause);
+        this.advice = advice;
+        this.temporary = temporary;
+    }
+
+    /** A state that a restart or a failover can cause, and that then passes. */
+    public static Refusal temporary(String what, String advice, @Nullable Throwable cause) {
+        return new Refusal(what, advice, cause, true);
+    }
+
+    public boolean isTemporary() {
+        return temporary;
+    }
+
+    public String advice() {
+        return advice;
+    }
+}

@@ -1,0 +1,166 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/** A connection of our own, or one of the application's, which is given back as it was or evicted. */
+public abstract class ServerSession implements Session {
+    /** The least time for restoring settings, so that a call near its deadline does not break the connection. */
+    private static final int RESTORE_MILLIS = 1000;
+
+    public final Connection connection;
+    private final ConnectionSource source;
+    private final SqlErrors errors;
+    private final boolean own;
+    private boolean autoCommitWasOff;
+    private boolean readOnly;
+
+    /** The statement that restores the settings of {@link #change}. */
+    private @Nullable String undo;
+
+    private int timeout = -1;
+    private int limitMillis;
+    private volatile boolean tainted;
+
+    public ServerSession(Connection connection, ConnectionSource source, SqlErrors errors) {
+        this.connection = connection;
+        this.source = source;
+        this.errors = errors;
+        own = source.ownsConnections();
+    }
+
+    /**
+     * Refuses a connection with the caller's transaction open in it, which switching auto-commit on would commit. Ends one
+     * that the pool began, for example with a test query.
+     */
+    public abstract void requireNoTransaction() throws SQLException;
+
+    public void borrow() throws SQLException {
+        requireNoTransaction();
+        autoCommitWasOff = !connection.getAutoCommit();
+        if (autoCommitWasOff) {
+            connection.setAutoCommit(true);
+        }
+        readOnly = connection.isReadOnly();
+        if (readOnly) {
+            connection.setReadOnly(false);
+        }
+    }
+
+    public static Refusal transactionOpen(@Nullable SQLException cause) {
+        return new Refusal(
+                "the DataSource gave a connection with a transaction open in it",
+                "use a pool that lends each connection to one borrower at a time, without uncommitted writes",
+                cause);
+    }
+
+    /**
+     * Changes settings of a borrowed session until {@link #close}. It uses SQL, because after a JDBC setter a pool resets
+     * the connection to the pool's default, which need not be the value that it had.
+     */
+    public final void change(String set, String restore) throws SQLException {
+        undo = restore;
+        execute(set);
+    }
+
+    public final void execute(String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(sql);
+        }
+    }
+
+    /** Keeps the application from getting this connection again. */
+    public final void taint() {
+        tainted = true;
+    }
+
+    /** The connection broke during a request, which the server may still be executing. */
+    public void abandoned() {}
+
+    @Override
+    public <T> T request(Request<T> request) throws SQLException {
+        try {
+            return request.send();
+        } catch (SQLException e) {
+            if (errors.isBroken(e)) {
+                taint();
+                abandoned();
+            } else if (!own && errors.isInFailover(e) && source.isExclusive(connection)) {
+                // A pool replaces it with a connection to the new primary.
+                taint();
+            }
+            throw e;
+        }
+    }
+
+    @Override
+    public Connection connection() {
+        return connection;
+    }
+
+    @Override
+    public void limit(long nanos) throws SQLException {
+        if (!own && timeout < 0) {
+            timeout = connection.getNetworkTimeout();
+        }
+        long millis = TimeUnit.NANOSECONDS.toMillis(nanos);
+        limitMillis = (int) Math.min(Integer.MAX_VALUE, Math.max(1, millis));
+        connection.setNetworkTimeout(Runnable::run, limitMillis);
+    }
+
+    @Override
+    public void requireAlive() throws SQLException {
+        execute("SELECT 1");
+    }
+
+    @Override
+    public void requireSameStore() {
+        // The server's name leads where it leads; a new connection is probed.
+    }
+
+    @Override
+    public void close() {
+        try (connection) {
+            if (!own && (tainted || !restored())) {
+                Eviction.evict(connection);
+            }
+        } catch (SQLException e) {
+            // It is given up either way; nothing of value was left in it.
+            System.getLogger(ServerSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
+        }
+    }
+
+    /** Undoes what was changed in a borrowed session. */
+    public void restore() throws SQLException {
+        if (undo != null) {
+            execute(undo);
+        }
+    }
+
+    private boolean restored() {
+        try {
+            // Fails if the driver has closed the connection.
+            boolean unused = connection.getAutoCommit();
+            if (timeout >= 0 && limitMillis < RESTORE_MILLIS) {
+                connection.setNetworkTimeout(Runnable::run, RESTORE_MILLIS);
+            }
+            restore();
+            if (readOnly) {
+                connection.setReadOnly(true);
+            }
+            if (autoCommitWasOff) {
+                connection.setAutoCommit(false);
+            }
+            if (timeout >= 0) {
+                connection.setNetworkTimeout(Runnable::run, timeout);
+            }
+            return true;
+        } catch (SQLException | RuntimeException e) {
+            System.getLogger(ServerSession.class.getName()).log(System.Logger.Level.DEBUG, "restore", e);
+            return false;
+        }
+    }
+}

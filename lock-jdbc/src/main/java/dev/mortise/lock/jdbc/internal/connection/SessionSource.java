@@ -1,0 +1,23 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.sql.SQLException;
+
+/** Lends sessions for single statements on rows. Thread-safe. */
+public interface SessionSource {
+    /** Returns a session that is not known to be dead, within this time. */
+    PreparedConnection borrow(long nanos) throws SQLException;
+
+    /**
+     * Takes a session back, and closes it unless it is healthy.
+     */
+    void giveBack(PreparedConnection db, boolean healthy);
+
+    /** A connection broke, so the idle ones probably did too. */
+    default void discardIdle() {}
+
+    /** Closes the idle sessions, and each borrowed one when it is given back. */
+    default void close() {}
+
+    /** Follows {@link #close} when the calls in progress have ended or timed out. */
+    default void closeRemaining() {}
+}

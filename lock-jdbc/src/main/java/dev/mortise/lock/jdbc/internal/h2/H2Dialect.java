@@ -1,0 +1,174 @@
+package dev.mortise.lock.jdbc.internal.h2;
+
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.TABLE;
+
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.Session;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.LockStatements;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
+import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * H2, by the clock of the machine that has the database. Its clock in a statement is that of the statement's start, which
+ * may be older than its lock of the row: that ends no lease sooner, and lets nobody in sooner.
+ */
+public final class H2Dialect extends ServerDialect {
+    public static final String DDL = "h2.sql";
+
+    /** What was committed within the last half second may be lost with the server, and is never flushed by a commit. */
+    public static final Guarantees GUARANTEES =
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+
+    private final String table;
+    private final LockStatements statements;
+
+    /** In this schema; null for the default one, by whatever name. */
+    public H2Dialect(ConnectionSource source, @Nullable String schema, LockTable lockTable) {
+        super(source, lockTable, TABLE);
+        if (schema != null && (schema.isEmpty() || schema.length() > 256)) {
+            throw new IllegalArgumentException("schema must be a name of 1 to 256 characters");
+        }
+        // Backticks allow a reserved word, and leave the case to the database.
+        String name = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
+        // Names without quotes, in upper or lower case as the database has it.
+        table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + "." + name;
+        statements = new H2Statements(table);
+    }
+
+    @Override
+    public Guarantees guarantees() {
+        return GUARANTEES;
+    }
+
+    @Override
+    public SqlErrors errors() {
+        return new H2Errors(table);
+    }
+
+    @Override
+    public LockStatements statements() {
+        return statements;
+    }
+
+    @Override
+    public H2Session session(Connection connection) {
+        return new H2Session(connection, source, errors());
+    }
+
+    @Override
+    public String product() {
+        return "H2";
+    }
+
+    /** As for the others, in threads that are not interrupted. */
+    @Override
+    public Session open(boolean reopening, long nanos) throws SQLException {
+        long end = System.nanoTime() + nanos;
+        H2Session session = session(source.connect(nanos));
+        boolean kept = false;
+        try {
+            session.nanosLeft = Math.max(1, end - System.nanoTime());
+            session.run(() -> {
+                if (!source.ownsConnections()) {
+                    session.borrow();
+                }
+                if (!reopening || source.ownsConnections()) {
+                    probe(session.connection, reopening, end);
+                }
+                return true;
+            });
+            kept = true;
+            return session;
+        } finally {
+            if (!kept) {
+                session.close();
+            }
+        }
+    }
+
+    @Override
+    public void probe(Connection connection, boolean reopening, long end) throws SQLException {
+        String product = connection.getMetaData().getDatabaseProductName();
+        int version = connection.getMetaData().getDatabaseMajorVersion() * 100
+                + connection.getMetaData().getDatabaseMinorVersion();
+        if (!product.equals(product()) || version < 202) {
+            throw new Refusal(
+                    "the database is " + product + " "
+                            + connection.getMetaData().getDatabaseProductVersion(),
+                    "use H2 2.2 or later",
+                    null);
+        }
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery(
+                        "SELECT DATABASE_PATH(), CAST('a' AS VARCHAR) <> CAST('A' AS" + " VARCHAR)")) {
+            row.next();
+            if (row.getString(1) == null) {
+                throw new Refusal(
+                        "an in-memory database is lost with its last connection or its process",
+                        "use a database file, directly or through an H2 server; for tests, use the in-memory store",
+                        null);
+            }
+            if (!row.getBoolean(2)) {
+                throw new Refusal(
+                        "this database compares text case-insensitively",
+                        "use a database without IGNORECASE and without a COLLATION",
+                        null);
+            }
+        }
+        if (connection.isReadOnly()) {
+            throw new Refusal("this database is read-only", "use a writable database", null);
+        }
+        if (!checkTable(connection)) {
+            if (reopening) {
+                throw new Refusal(
+                        "the table " + table + " was dropped while it was in use",
+                        "restore it, or stop all programs that use it first",
+                        null);
+            }
+            create(connection);
+        }
+    }
+
+    /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
+    private boolean checkTable(Connection connection) throws SQLException {
+        try (var statement = connection.prepareStatement(statements.texts().release());
+                var claim = connection.prepareStatement(statements.texts().acquire())) {
+            // No lock has this name: nothing is changed. The other one needs the rights to be compiled.
+            statement.setString(1, "");
+            statement.setString(2, "");
+            statement.executeQuery().close();
+            return claim != null;
+        } catch (SQLException e) {
+            if (Set.of(42102, 42103, 42104).contains(e.getErrorCode())) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    private void create(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(lockTable.ddl(DDL, table));
+        } catch (SQLException e) {
+            throw e.getErrorCode() == H2Errors.NO_RIGHT
+                    ? new Refusal(
+                            "the table " + table + " does not exist, and this user may not create it",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled h2.sql there"
+                                    + " once, and GRANT SELECT, INSERT, UPDATE ON " + table + " to the user",
+                            null)
+                    : e;
+        }
+        checkTable(connection);
+    }
+}

@@ -1,0 +1,289 @@
+package dev.mortise.lock.jdbc.internal.mysql;
+
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.TABLE;
+
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.ServerSession;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
+import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/** Checks the server and the lock table, as far as MariaDB and MySQL are alike. */
+public abstract class InnoDbDialect extends ServerDialect {
+
+    /** With settings under which what was committed is on the disk. */
+    public static final Guarantees GUARANTEES = RowGuarantees.of(
+            StoreEvent.RELEASE_AND_EXPIRY,
+            StoreEvent.CLIENT_CRASH,
+            StoreEvent.CONNECTION_LOSS,
+            StoreEvent.STORE_RESTART);
+
+    /** Without: a crash of the server or its machine may bring a row back as it was some time before. */
+    static final Guarantees NOT_DURABLE =
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+
+    /** Between the statements of a request. */
+    static final String SEPARATOR = ";\n";
+
+    private final Guarantees whenDurable;
+    private final Guarantees whenNotDurable;
+
+    /** The database of the table; null for the one that the first connection has. Always the same from then on. */
+    private volatile @Nullable String database;
+
+    private volatile @Nullable MariaDbStatements statements;
+    private final AbandonedSessions abandoned = new AbandonedSessions();
+
+    /** The strategy {@code table}. */
+    InnoDbDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
+        this(source, database, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
+    }
+
+    /** Promises the one or the other, as the server has it. */
+    InnoDbDialect(
+            ConnectionSource source,
+            @Nullable String database,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
+        super(source, lockTable, strategy);
+        this.whenDurable = whenDurable;
+        this.whenNotDurable = whenNotDurable;
+        this.database = database;
+        if (database != null && (database.isEmpty() || database.length() > 64 || database.indexOf('\0') >= 0)) {
+            throw new IllegalArgumentException("the database must have a name of 1 to 64 characters: " + database);
+        }
+    }
+
+    /** The database of the table, from the first connection on. */
+    final String database() {
+        return Objects.requireNonNull(database, "not open");
+    }
+
+    final MariaDbStatements mariaDbStatements() {
+        return Objects.requireNonNull(statements, "not open");
+    }
+
+    @Override
+    public Guarantees guarantees() {
+        return isDurable() ? whenDurable : whenNotDurable;
+    }
+
+    /** The table's name, which includes its database once that is known. */
+    final String tableInMessages() {
+        MariaDbStatements sql = statements;
+        return sql == null ? lockTable.name() : sql.table;
+    }
+
+    /** The resource with the DDL. */
+    abstract String ddl();
+
+    /** Reads the server's settings, by their names in upper case, and refuses a server that cannot keep locks. */
+    abstract Map<String, String> checkServer(Connection connection, long end) throws SQLException;
+
+    /** Connector/J's executeQuery refuses SET STATEMENT. */
+    static ResultSet query(Statement statement, String sql) throws SQLException {
+        statement.execute(sql);
+        return statement.getResultSet();
+    }
+
+    private void requireReadsOnPrimary(Connection connection, @Nullable String primary, long end) throws SQLException {
+        String sql = MariaDbStatements.onPrimary("SELECT @@server_id AS id");
+        try (Statement statement = connection.createStatement();
+                ResultSet row = query(statement, source.ownsConnections() ? sql : limited(sql, millis(end)))) {
+            if (row.next() && primary != null && !primary.equals(row.getString(1))) {
+                throw new Refusal(
+                        "a proxy sends SELECT … FOR UPDATE to another server than the writes",
+                        "route such reads to the primary, or connect to it directly",
+                        null);
+            }
+        }
+    }
+
+    @Override
+    public final void requireNoBacklog(Connection connection) throws SQLException {
+        abandoned.requireNoneCommitting(connection);
+    }
+
+    @Override
+    public final void probe(Connection connection, boolean reopening, long end) throws SQLException {
+        Map<String, String> variables = checkServer(connection, end);
+        if (source.ownsConnections()) {
+            configure(connection, variables);
+        }
+        if (!reopening) {
+            requireReadsOnPrimary(connection, variables.get("SERVER_ID"), end);
+        }
+        boolean flushes = Set.of("1", "3").contains(variables.getOrDefault("INNODB_FLUSH_LOG_AT_TRX_COMMIT", "1"))
+                && !isOff(variables, "INNODB_DOUBLEWRITE")
+                && !Set.of("nosync", "littlesync")
+                        .contains(variables
+                                .getOrDefault("INNODB_FLUSH_METHOD", "")
+                                .toLowerCase(Locale.ROOT))
+                && !isOn(variables, "DEBUG_NO_SYNC");
+        // What the binary log lacks after a crash of the machine is undone.
+        boolean logs = !isOn(variables, "LOG_BIN")
+                || variables.getOrDefault("SYNC_BINLOG", "0").equals("1");
+        recordDurability(
+                flushes && logs,
+                reopening,
+                "innodb_flush_log_at_trx_commit is not 1, or innodb_doublewrite"
+                        + " is off, or there is a binary log and sync_binlog is not 1");
+        if (statements == null) {
+            String found = database == null ? variables.get("DATABASE") : database;
+            if (found == null || found.equals("null")) {
+                throw new Refusal("no database is selected", "specify the database for the lock table", null);
+            }
+            database = found;
+            statements = new MariaDbStatements(
+                    found, lockTable.name(), strategy(), product().equals("MySQL"));
+        }
+        MariaDbStatements sql = mariaDbStatements();
+        if (!checkTable(connection, end)) {
+            if (reopening) {
+                throw new Refusal(
+                        "the table " + sql.table + " was dropped while it was in use",
+                        "restore it, or stop all programs that use it first",
+                        null);
+            }
+            create(connection, sql, end);
+        }
+    }
+
+    /** Whatever the server or the URL has the driver set, each statement commits by itself, under READ COMMITTED. */
+    abstract void configure(Connection connection, Map<String, String> variables) throws SQLException;
+
+    /** The checks that hold for MySQL too. */
+    static void requireSettings(Map<String, String> variables) throws Refusal {
+        if (isOn(variables, "WSREP_ON")) {
+            throw new Refusal(
+                    "this server is a node of a Galera cluster, where each node has its own clock and"
+                            + " session locks, and accepts writes independently",
+                    "use a server that is not part of one",
+                    null);
+        }
+        if (!isOff(variables, "READ_ONLY") || isOn(variables, "INNODB_READ_ONLY")) {
+            throw Refusal.temporary(
+                    "this server is read-only, like a replica, and can neither grant locks nor report their holders",
+                    "connect to the primary",
+                    null);
+        }
+        if (isOn(variables, "SLAVE_RUNNING")
+                || !variables.getOrDefault("SLAVES_RUNNING", "0").equals("0")) {
+            throw Refusal.temporary(
+                    "this server is a replica, and locks acquired here do not exclude clients of the primary",
+                    "connect to the primary",
+                    null);
+        }
+        if (isOn(variables, "TX_READ_ONLY") || isOn(variables, "TRANSACTION_READ_ONLY")) {
+            throw new Refusal(
+                    "transactions are read-only here",
+                    "set tx_read_only or transaction_read_only to 0, or use a writable DataSource",
+                    null);
+        }
+        if (variables.containsKey("BEFORE") && variables.get("BEFORE").equals(variables.get("AFTER"))) {
+            throw new Refusal(
+                    "the server runs with sysdate-is-now, so statements use a time that a session can"
+                            + " override instead of the server's clock",
+                    "start the server without sysdate-is-now",
+                    null);
+        }
+        if (isOn(variables, "LOG_BIN")
+                && variables.getOrDefault("BINLOG_FORMAT", "").equals("STATEMENT")) {
+            throw new Refusal(
+                    "the binary log cannot record writes made under READ COMMITTED (binlog_format = STATEMENT)",
+                    "SET GLOBAL binlog_format = 'MIXED', or 'ROW'",
+                    null);
+        }
+    }
+
+    static boolean isOn(Map<String, String> variables, String variable) {
+        return Set.of("ON", "1", "YES")
+                .contains(variables.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
+    }
+
+    private static boolean isOff(Map<String, String> variables, String variable) {
+        return Set.of("OFF", "0", "NO", "")
+                .contains(variables.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
+    }
+
+    /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
+    private boolean checkTable(Connection connection, long end) throws SQLException {
+        // No lock has this name: nothing is changed.
+        try (PreparedStatement statement =
+                connection.prepareStatement(limited(statements().texts().release(), millis(end)))) {
+            statement.setString(1, "");
+            statement.setString(2, "");
+            statement.execute();
+            return true;
+        } catch (SQLException e) {
+            if (e.getErrorCode() == 1146) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    private void create(Connection connection, MariaDbStatements sql, long end) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(limited(lockTable.ddl(ddl(), sql.table), millis(end)));
+        } catch (SQLException e) {
+            throw e.getErrorCode() == 1142 || e.getErrorCode() == 1044
+                    ? new Refusal(
+                            "the table " + sql.table + " does not exist, and this user may not create it",
+                            "run the statement CREATE TABLE … mortise_lock from the bundled " + ddl()
+                                    + " there once, and GRANT SELECT, INSERT, UPDATE ON " + sql.table
+                                    + " to the user",
+                            null)
+                    : e;
+        }
+        checkTable(connection, end);
+    }
+
+    /** The statement with a time limit and our settings, where its text can carry them. */
+    abstract String limited(String sql, long millis);
+
+    static long millis(long end) {
+        return Math.max(1, (end - System.nanoTime()) / 2_000_000);
+    }
+
+    /** What the sessions of MariaDB and MySQL share. */
+    abstract class InnoDbSession extends ServerSession {
+        private final @Nullable Long id;
+
+        InnoDbSession(Connection connection) {
+            super(connection, source, errors());
+            id = Drivers.announcedId(connection);
+        }
+
+        /** Rolls back a transaction that the pool began, and refuses one that may be the caller's. */
+        final void endPoolsTransaction() throws SQLException {
+            if (connection.getAutoCommit() || !source.isExclusive(connection)) {
+                throw transactionOpen(null);
+            }
+            connection.rollback();
+        }
+
+        @Override
+        public final void abandoned() {
+            if (id != null) {
+                abandoned.add(id);
+            }
+        }
+    }
+}

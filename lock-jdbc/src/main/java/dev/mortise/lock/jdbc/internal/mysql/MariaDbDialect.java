@@ -1,0 +1,201 @@
+package dev.mortise.lock.jdbc.internal.mysql;
+
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.ServerSession;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.LockStatements;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.spi.Guarantees;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/** MariaDB, whose server's clock is the database's clock. */
+public class MariaDbDialect extends InnoDbDialect {
+    public static final String DDL = "mariadb.sql";
+
+    private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
+
+    /** Begins a statement with settings of its own. */
+    static final String SET_STATEMENT = "SET STATEMENT";
+
+    /**
+     * Of each statement: its time zone, that assignments run from left to right (which SIMULTANEOUS_ASSIGNMENT, a part of
+     * ORACLE, changes), that it may answer all rows, and how long it waits for rows and tables, in seconds.
+     * NO_BACKSLASH_ESCAPES must stay as it is: the driver quotes the next statement by the mode of the last response.
+     */
+    private static final String SETTINGS =
+            "time_zone='+00:00', sql_mode=IF(FIND_IN_SET('NO_BACKSLASH_ESCAPES', @@sql_mode),"
+                    + " 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES', 'STRICT_ALL_TABLES'), sql_select_limit=18446744073709551615,"
+                    + " innodb_lock_wait_timeout=1, lock_wait_timeout=1";
+
+    /** The longest wait for a lock, in milliseconds. */
+    private static final long LOCK_WAIT = 1000;
+
+    /** The variable that tells the isolation. */
+    private volatile String isolation = "tx_isolation";
+
+    /** For strategy {@code table}. */
+    public MariaDbDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
+        super(source, database, lockTable);
+    }
+
+    MariaDbDialect(
+            ConnectionSource source,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
+        super(source, null, lockTable, strategy, whenDurable, whenNotDurable);
+    }
+
+    @Override
+    public SqlErrors errors() {
+        return new MariaDbErrors(tableInMessages(), DDL);
+    }
+
+    @Override
+    public LockStatements statements() {
+        return mariaDbStatements();
+    }
+
+    @Override
+    public ServerSession session(Connection connection) {
+        return new MariaDbSession(connection);
+    }
+
+    @Override
+    public String product() {
+        return "MariaDB";
+    }
+
+    @Override
+    String ddl() {
+        return DDL;
+    }
+
+    @Override
+    Map<String, String> checkServer(Connection connection, long end) throws SQLException {
+        Map<String, String> variables = new TreeMap<>();
+        try (Statement statement = connection.createStatement();
+                ResultSet rows = query(
+                        statement,
+                        limited(
+                                "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.SESSION_VARIABLES"
+                                        + " WHERE VARIABLE_NAME IN ('VERSION', 'WSREP_ON', 'READ_ONLY', 'INNODB_READ_ONLY',"
+                                        + " 'TX_READ_ONLY', 'TRANSACTION_READ_ONLY', 'INNODB_FLUSH_LOG_AT_TRX_COMMIT',"
+                                        + " 'INNODB_DOUBLEWRITE', 'INNODB_FLUSH_METHOD', 'DEBUG_NO_SYNC', 'LOG_BIN',"
+                                        + " 'SYNC_BINLOG', 'BINLOG_FORMAT', 'TX_ISOLATION', 'TRANSACTION_ISOLATION',"
+                                        + " 'AUTOCOMMIT', 'SERVER_ID')"
+                                        + " UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS"
+                                        + " WHERE VARIABLE_NAME IN ('SLAVE_RUNNING', 'SLAVES_RUNNING')"
+                                        + " UNION ALL SELECT 'DATABASE', DATABASE() UNION ALL SELECT 'BEFORE', SYSDATE(6)"
+                                        + " UNION ALL SELECT 'SLEPT', SLEEP(0.001) UNION ALL SELECT 'AFTER', SYSDATE(6)",
+                                millis(end)))) {
+            while (rows.next()) {
+                variables.put(rows.getString(1).toUpperCase(Locale.ROOT), String.valueOf(rows.getString(2)));
+            }
+        }
+        requireServer(variables);
+        isolation = variables.containsKey("TRANSACTION_ISOLATION") ? "transaction_isolation" : "tx_isolation";
+        return variables;
+    }
+
+    public static void requireServer(Map<String, String> variables) throws Refusal {
+        String version = variables.getOrDefault("VERSION", "");
+        Matcher numbers = VERSION.matcher(version);
+        if (!version.contains("MariaDB")
+                || !numbers.matches()
+                || Integer.parseInt(numbers.group(1)) * 100 + Integer.parseInt(numbers.group(2)) < 1006) {
+            throw new Refusal("the server is " + version, "use MariaDB 10.6 or later", null);
+        }
+        requireSettings(variables);
+    }
+
+    @Override
+    void configure(Connection connection, Map<String, String> variables) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute("SET SESSION " + SETTINGS);
+            if (!isOn(variables, "AUTOCOMMIT")) {
+                statement.execute("SET autocommit = 1");
+            }
+            if (!variables
+                    .getOrDefault("TRANSACTION_ISOLATION", variables.getOrDefault("TX_ISOLATION", ""))
+                    .equals("READ-COMMITTED")) {
+                statement.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
+            }
+        }
+    }
+
+    /**
+     * In the statement, so that it costs no round trip and ends with it, whatever the user, the server or a pool have set:
+     * its time zone; that it may answer all rows; how long it waits for rows and for the table, in whole seconds; and how long it may take at all. That
+     * is a power of two, so that there are few statements.
+     */
+    @Override
+    String limited(String sql, long millis) {
+        long limit = Long.highestOneBit(Math.max(1, Math.min(millis, 3_600_000)));
+        return SET_STATEMENT + " " + SETTINGS + ", max_statement_time=" + limit / 1000 + "."
+                + String.format(Locale.ROOT, "%03d", limit % 1000) + " FOR " + sql;
+    }
+
+    /** Only the isolation cannot be set for one statement. */
+    private final class MariaDbSession extends InnoDbSession {
+        private static final String ISOLATE = "SET SESSION TRANSACTION ISOLATION LEVEL ";
+        private String level = "";
+        private long millis = 1;
+
+        MariaDbSession(Connection connection) {
+            super(connection);
+        }
+
+        @Override
+        public void limit(long nanos) throws SQLException {
+            super.limit(nanos);
+            // Half of it: the server gives a wait up, and says so, before we do.
+            millis = nanos / 2_000_000;
+        }
+
+        @Override
+        public String limited(String sql) {
+            if (source.ownsConnections() && millis >= LOCK_WAIT) {
+                // The session has the settings, and its waits for locks end sooner than the call.
+                return sql;
+            }
+            StringBuilder all = new StringBuilder();
+            for (String each : sql.split(SEPARATOR, -1)) {
+                all.append(all.length() == 0 ? "" : SEPARATOR)
+                        .append(each.startsWith(SET_STATEMENT) ? each : MariaDbDialect.this.limited(each, millis));
+            }
+            return all.toString();
+        }
+
+        @Override
+        public void requireNoTransaction() throws SQLException {
+            try (Statement statement = connection.createStatement();
+                    ResultSet row = statement.executeQuery("SELECT @@in_transaction, @@" + isolation + " FOR UPDATE")) {
+                row.next();
+                if (row.getInt(1) != 0) {
+                    endPoolsTransaction();
+                }
+                level = row.getString(2).replace('-', ' ');
+            }
+        }
+
+        @Override
+        public void borrow() throws SQLException {
+            super.borrow();
+            if (!level.equals("READ COMMITTED")) {
+                change(ISOLATE + "READ COMMITTED", ISOLATE + level);
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+package dev.mortise.lock.jdbc.internal.mysql;
+
+import static dev.mortise.lock.jdbc.internal.connection.SqlErrors.state;
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
+
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import java.sql.SQLException;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+
+/** MariaDB's errors, by vendor code. MySQL uses the same codes, with the exceptions in {@link MySqlErrors}. */
+class MariaDbErrors implements SqlErrors {
+    private final String table;
+    private final String ddl;
+
+    MariaDbErrors(String table, String ddl) {
+        this.table = table;
+        this.ddl = ddl;
+    }
+
+    @Override
+    public boolean isBusy(SQLException e) {
+        return switch (e.getErrorCode()) {
+            // The server rolled the statement back: lock wait timeout, deadlock, its time is over, cancelled, changed
+            // since it was read, the table is being changed. Or it did not come to it: too many connections, of this
+            // user, of all.
+            case 1205, 1213, 1969, 1317, 1020, 1412, 1040 -> true;
+            default -> isUserConnectionLimit(e) || state(e).equals("40001");
+        };
+    }
+
+    /** Not those limits that count an hour. */
+    private static boolean isUserConnectionLimit(SQLException e) {
+        return e.getErrorCode() == 1203
+                || (e.getErrorCode() == 1226 && String.valueOf(e.getMessage()).contains("max_user_connections"));
+    }
+
+    @Override
+    public boolean isBroken(SQLException e) {
+        // Killed, or shut down.
+        return (state(e).startsWith("08") && !isBusy(e)) || e.getErrorCode() == 1927 || e.getErrorCode() == 1053;
+    }
+
+    @Override
+    public boolean isInFailover(SQLException e) {
+        return e.getErrorCode() == 1290 || e.getErrorCode() == 1836 || isRefusedAsReadOnly(e);
+    }
+
+    /** The overflow by which {@link MariaDbStatements} fails a statement. */
+    private static boolean isRefusedAsReadOnly(SQLException e) {
+        return e.getErrorCode() == 1690 && String.valueOf(e.getMessage()).contains("read_only");
+    }
+
+    @Override
+    public long minRetryNanos() {
+        return TimeUnit.MILLISECONDS.toNanos(300);
+    }
+
+    @Override
+    public boolean mayHaveTakenEffect(SQLException e) {
+        if (e instanceof Refusal || isBusy(e)) {
+            return false;
+        }
+        String state = state(e);
+        return switch (state.length() < 2 ? "" : state.substring(0, 2)) {
+            // Said by the server of a statement that it then rolled back.
+            case "21", "22", "23", "25", "28", "42" -> false;
+            default -> !Set.of(1290, 1836, 1665, 1366, 1364, 1114).contains(e.getErrorCode());
+        };
+    }
+
+    @Override
+    public String describe(SQLException e) {
+        if (isRefusedAsReadOnly(e)) {
+            return "the server has read_only set";
+        }
+        if (isUserConnectionLimit(e)) {
+            return "the server has no connection left for this user";
+        }
+        return switch (e.getErrorCode()) {
+            case 1040 -> "the server has no connection left";
+            case 1213, 1020 -> "repeated conflicts with other transactions";
+            case 1205 -> "another transaction kept the row or the table locked for too long";
+            case 1969 -> "another transaction kept the row or the table locked for too long, or the server is too slow";
+            default ->
+                String.valueOf(e.getMessage()).replaceAll("\\s+", " ").replaceFirst("^(\\(conn=-?\\d+\\) )+", "");
+        };
+    }
+
+    @Override
+    public String advice(SQLException e) {
+        if (e instanceof Refusal refusal) {
+            return refusal.advice();
+        }
+        if (isInFailover(e)) {
+            return "the server is read-only now: connect to the primary";
+        }
+        return switch (e.getErrorCode()) {
+            case 1205, 1213, 1020, 1969 ->
+                "look in information_schema.INNODB_TRX for the transaction that keeps rows of " + table + " locked";
+            case 1317 -> "find out what is killing statements";
+            case 1040 -> "raise max_connections";
+            case 1203, 1226 -> "raise max_user_connections, or this user's limit";
+            case 1049 -> "create that database, or use another";
+            case 1044, 1142, 1143 ->
+                "GRANT SELECT, INSERT, UPDATE ON " + table
+                        + " to the user; if the table does not exist, first run the statement CREATE TABLE …"
+                        + " mortise_lock from the bundled " + ddl;
+            case 1146 -> "the table was dropped: restore it, or open a new client to recreate it";
+            case 1054, 1136, 1364, 1366 ->
+                "the table " + table + " is not in format " + FORMAT
+                        + ", which this client requires: use the same version of Mortise in all clients, or"
+                        + " use another database";
+            case 1665 -> "SET GLOBAL binlog_format = 'MIXED', or 'ROW'";
+            default ->
+                isBroken(e)
+                        ? "check that the server runs and responds at this address"
+                        : "see the server's error message and its log";
+        };
+    }
+}

@@ -1,0 +1,229 @@
+package dev.mortise.lock.jdbc.internal.mysql;
+
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
+
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.connection.Query;
+import dev.mortise.lock.jdbc.internal.sql.Listing;
+import dev.mortise.lock.jdbc.internal.sql.LockStatements;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.Marks;
+import dev.mortise.lock.jdbc.internal.sql.Pruning;
+import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.spi.Grant;
+import java.sql.SQLException;
+import java.util.List;
+
+/**
+ * The statements of {@link MariaDbDialect} for one table. {@link MySqlStatements} shares those without RETURNING.
+ *
+ * <p>MariaDB has no UPDATE … RETURNING (before 13), but INSERT … RETURNING. So what changes a row is written as an insert of
+ * that very row: its SELECT locks the row by its key and judges it, once, and the insert then meets it and updates it.
+ */
+public final class MariaDbStatements implements LockStatements {
+    /**
+     * Zero, or an overflow error on a read-only server. The server itself lets users with administrative rights write, so
+     * a demoted primary would go on granting locks.
+     */
+    private static final String REFUSE_READ_ONLY =
+            "(9223372036854775807 + (CONCAT(@@read_only) NOT IN ('0', 'OFF')) - 9223372036854775807)";
+
+    /**
+     * Microseconds since 1970; fails on a read-only server. Not NOW(), which is the time of the statement's start, before it waited for a row, and which a
+     * session can set. Not UNIX_TIMESTAMP, which ends in 2038 before 11.5. The statement's time zone is UTC.
+     */
+    static final String MICROS =
+            "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', SYSDATE(6)) + " + REFUSE_READ_ONLY + ")";
+
+    /** Rounded down. */
+    static final String NOW = "(" + MICROS + " DIV 1000)";
+
+    static final String COLUMNS = " (name, format, strategy, token, owner, lease_ms, until_ms)";
+
+    static String until(String lease) {
+        return NOW + " + " + lease + " + 1";
+    }
+
+    /** A parameter that is compared as the columns are, not by the connection's collation. */
+    static String ascii(String value) {
+        return "CONVERT(" + value + " USING ascii) COLLATE ascii_bin";
+    }
+
+    /** Makes a proxy that splits reads from writes send this query to the primary. It locks no row. */
+    static String onPrimary(String select) {
+        return "SELECT * FROM (" + select + ") r FOR UPDATE";
+    }
+
+    private static String quoted(String name) {
+        return '`' + name.replace("`", "``") + '`';
+    }
+
+    final String table;
+
+    /** The condition for a known row, as {@code l}. */
+    final String knownRow;
+
+    /** The rows, as {@code l}, of the claims in a JSON parameter. */
+    final String ownRows;
+
+    /** Writes the renewed rows, and lacks only what to do with the duplicate keys. */
+    final String renewing;
+
+    /** Acquires without a look before, which keeps losers from the row and costs half as much as all else. */
+    final String acquireAtOnce;
+
+    /** Frees the name if it is this owner's and live. In: name, owner. */
+    final String releaseLive;
+
+    /** Acquires if this session has the key. In: name, owner, lease, lease, key, owner. */
+    final String take;
+
+    private final StatementTexts texts;
+    public final String renew;
+    public final String ended;
+
+    public MariaDbStatements(String database, String tableName, String strategy, boolean mysql) {
+        // MySQL cannot lock the JSON table, and MariaDB has no OF.
+        String skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
+        table = quoted(database) + "." + (tableName.equals(LockTable.DEFAULT_NAME) ? tableName : quoted(tableName));
+        knownRow = StoredLayout.isLockRow("l.");
+        String insert = "INSERT INTO " + table + COLUMNS;
+        String t = quoted(tableName) + ".";
+
+        // Judged once, by the row as it is locked, into the sign of the token: the assignments run from left to
+        // right, see the values of those before them, and each would read the clock anew.
+        String judge = " ON DUPLICATE KEY UPDATE"
+                + " token = IF(" + StoredLayout.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
+                + "owner = VALUES(owner) OR " + t + "until_ms <= " + NOW + "),"
+                + " IF(" + t + "owner = VALUES(owner) AND " + t + "until_ms > " + NOW + ", " + t + "token,"
+                + " GREATEST(" + t + "token + 1, " + MICROS + ")), -" + t + "token),"
+                + " strategy = IF(" + t + "token > 0, VALUES(strategy), " + t + "strategy),"
+                + " owner = IF(" + t + "token > 0, VALUES(owner), " + t + "owner),"
+                + " lease_ms = IF(" + t + "token > 0, VALUES(lease_ms), " + t + "lease_ms),"
+                + " until_ms = IF(" + t + "token > 0, " + until("VALUES(lease_ms)") + ", " + t + "until_ms),"
+                + " token = ABS(" + t + "token)"
+                + " RETURNING IF(owner = " + ascii("?") + ", token, NULL)";
+        String values = ascii("?") + ", " + FORMAT + ", '" + strategy + "', " + MICROS + ", " + ascii("?") + ", ?, "
+                + until("?");
+        acquireAtOnce = insert + " VALUES (" + values + ")" + judge;
+        // Who would lose does not get as far as the row: locking it would wait for whoever has it locked.
+        String acquire = insert + " SELECT q.n, " + FORMAT + ", '" + strategy + "', " + MICROS + ", q.o, q.ms, "
+                + until("q.same") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?")
+                + " AS o, ? AS ms, ? AS same) q WHERE NOT EXISTS (SELECT 1 FROM " + table
+                + " l WHERE l.name = q.n AND l.owner <> q.o AND l.until_ms > " + NOW + ")" + judge;
+        take = insert + " SELECT " + values + " FROM DUAL WHERE IS_USED_LOCK(?) = CONNECTION_ID()" + judge;
+        String lookUp = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW
+                + " AS rest FROM " + table + " WHERE name = " + ascii("?"));
+        // With NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
+        String asked =
+                "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
+                        + " t bigint PATH '$[2]')) a";
+        String match =
+                "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + knownRow;
+        // A table of few rows would be read whole, each row locked for a moment, and skipped by whoever renews it
+        // just then.
+        String row = table + " l FORCE INDEX (PRIMARY)";
+        String same = " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, ";
+        ownRows = asked + " STRAIGHT_JOIN " + row + " ON " + match;
+        renewing = insert + same + until("l.lease_ms") + " FROM " + ownRows + " WHERE l.until_ms > " + NOW + skipLocked;
+        renew = renewing
+                + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
+        // Not there any more under this owner and token, for anybody to see; or ended, and locked by nobody who may
+        // just be renewing it.
+        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + asked + " LEFT JOIN " + row + " ON " + match
+                + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
+                + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
+        String mine = " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND "
+                + knownRow;
+        String release = insert + same + "l.until_ms" + mine + " FOR UPDATE"
+                + " ON DUPLICATE KEY UPDATE owner = NULL RETURNING IF(until_ms > " + NOW + ", 1, 0)";
+        releaseLive = "UPDATE " + table + " l SET owner = NULL WHERE l.name = " + ascii("?") + " AND l.owner = "
+                + ascii("?") + " AND " + knownRow + " AND l.until_ms > " + NOW;
+        String adopt = insert + " SELECT l.name, l.format, l.strategy,"
+                + " IF(l.owner = q.heir, l.token, GREATEST(l.token + 1, " + MICROS + ")), q.heir, q.ms, "
+                + until("q.ms") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?") + " AS held, ? AS t, "
+                + ascii("?") + " AS heir, ? AS ms) q STRAIGHT_JOIN " + table + " l ON l.name = q.n WHERE " + knownRow
+                + " AND ((l.owner = q.held AND l.token = q.t) OR l.owner = q.heir) AND l.until_ms > " + NOW
+                + " FOR UPDATE ON DUPLICATE KEY UPDATE token = VALUES(token), owner = VALUES(owner),"
+                + " lease_ms = VALUES(lease_ms), until_ms = VALUES(until_ms) RETURNING token";
+        String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
+                + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
+        Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
+        texts = new StatementTexts(
+                acquire,
+                lookUp,
+                release,
+                adopt,
+                clamp,
+                Pruning.of(table, NOW, ascii("?")),
+                new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
+                new Listing(onPrimary(Listing.of(table, NOW, ascii("?")).query())));
+    }
+
+    @Override
+    public StatementTexts texts() {
+        return texts;
+    }
+
+    @Override
+    public boolean limitsWaits() {
+        return false;
+    }
+
+    @Override
+    public Object[] acquireParameters(String name, String owner, long lease) {
+        return new Object[] {name, owner, lease, lease, owner};
+    }
+
+    @Override
+    public String acquireAtOnce() {
+        return acquireAtOnce;
+    }
+
+    /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
+    @Override
+    public boolean release(PreparedConnection db, String name, String owner) throws SQLException {
+        return db.update(releaseLive, name, owner) == 1 || LockStatements.super.release(db, name, owner);
+    }
+
+    @Override
+    public Query renew(List<Grant> grants) {
+        return new Query(renew, List.of(json(grants)));
+    }
+
+    @Override
+    public Query ended(List<Grant> grants) {
+        String asked = json(grants);
+        return new Query(ended, List.of(asked, asked));
+    }
+
+    /** Arrays of name, owner and token. All are printable ASCII. */
+    static String json(List<Grant> grants) {
+        StringBuilder json = new StringBuilder("[");
+        for (Grant grant : grants) {
+            json.append(json.length() > 1 ? ",[" : "[");
+            quote(json, StoredLayout.encode(grant.name()));
+            quote(json.append(','), grant.owner());
+            json.append(',').append(grant.token()).append(']');
+        }
+        return json.append(']').toString();
+    }
+
+    private static void quote(StringBuilder json, String value) {
+        json.append('"')
+                .append(value.replace("\\", "\\\\").replace("\"", "\\\""))
+                .append('"');
+    }
+
+    @Override
+    public boolean omitsEndedClaims() {
+        return false;
+    }
+
+    @Override
+    public int maxBatchSize() {
+        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
+        return 1024;
+    }
+}

@@ -1,0 +1,200 @@
+package dev.mortise.lock.jdbc.internal.mysql;
+
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Connector;
+import dev.mortise.lock.jdbc.internal.connection.DriverOptions;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.JdbcUrls;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.spi.StoreUri;
+import java.io.IOException;
+import java.sql.Connection;
+import java.sql.Driver;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Properties;
+import java.util.Set;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLException;
+import org.jspecify.annotations.Nullable;
+
+/** Connections of our own to the server of a JDBC URL of MariaDB or MySQL, with settings of our own. */
+public final class MariaDbUrl implements ConnectionSource {
+    /** Spellings that both drivers take or ignore without declaring them. */
+    private static final Set<String> UNDECLARED = Set.of(
+            "usessl",
+            "servertimezone",
+            "useunicode",
+            "characterencoding",
+            "trustservercertificate",
+            "uselegacydatetimecode");
+
+    private final boolean mysql;
+    private final String prefix;
+    private final String form;
+    private volatile @Nullable Properties given;
+    private final String store;
+    private final String url;
+    private final String query;
+    private final @Nullable String user;
+    private final StoreUri uri;
+    private final Duration callTimeout;
+    private final boolean multiStatements;
+    private final Connector connector = new Connector(Connector.KEEP_LATE);
+
+    /** With several statements in one request, if the strategy needs that. */
+    public MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multiStatements) {
+        this.multiStatements = multiStatements;
+        store = uri.toString();
+        mysql = uri.scheme().equals("jdbc:mysql");
+        prefix = uri.scheme() + ":";
+        form = prefix + "//host:port/database?option=value";
+        String product = mysql ? "MySQL" : "MariaDB";
+        String verbatim = JdbcUrls.checked(uri, form).text();
+        int question = verbatim.indexOf('?');
+        url = prefix + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(prefix.length());
+        query = question < 0 ? "" : verbatim.substring(question + 1);
+        user = uri.user().orElse(null);
+        this.uri = uri;
+        this.callTimeout = callTimeout;
+        if (!url.startsWith(prefix + "//")) {
+            // Without showing it. With a mode (replication, load balancing) the driver would choose the server, and
+            // change it under way.
+            throw new IllegalArgumentException("a URL of " + product + " is written " + form
+                    + ", without a mode such as replication or loadbalance: one server keeps the locks");
+        }
+        if (JdbcUrls.countHosts(url) > 1) {
+            throw new IllegalArgumentException("a URL of " + product
+                    + " must name one host: the driver would use any that responds, and two writable"
+                    + " hosts can give a lock two holders. Use one address that leads to the primary");
+        }
+        if (url.indexOf('@') >= 0) {
+            // The driver takes what is before it for a part of the host's name, and shows it.
+            throw new IllegalArgumentException("a URL of " + product
+                    + " must not have user and password before its host: use the options user and password");
+        }
+        int path = url.indexOf('/', prefix.length() + 2);
+        if (path < 0 || path == url.length() - 1) {
+            throw new IllegalArgumentException("the URL of " + product + " names no database; expected " + form);
+        }
+    }
+
+    @Override
+    public String store() {
+        return store;
+    }
+
+    @Override
+    public boolean ownsConnections() {
+        return true;
+    }
+
+    @Override
+    public Duration connectTime() {
+        return Duration.ofMillis(JdbcUrls.number(query, "connectTimeout"));
+    }
+
+    @Override
+    public Connection connect(long nanos) throws SQLException {
+        Driver driver = mysql
+                ? Drivers.find("com.mysql.cj.", prefix + "//", "MySQL", "com.mysql:mysql-connector-j")
+                : Drivers.find("org.mariadb.jdbc.", prefix + "//", "MariaDB", "org.mariadb.jdbc:mariadb-java-client");
+        Properties properties = properties(driver);
+        try {
+            return connector.connect(driver, url, properties, nanos);
+        } catch (Refusal e) {
+            throw e;
+        } catch (SQLException e) {
+            throw explainFailure(e);
+        }
+    }
+
+    private SQLException explainFailure(SQLException e) {
+        // The server names the user: neither that nor the cause is passed on.
+        return switch (e.getErrorCode()) {
+            case 1045, 1698 ->
+                new Refusal(
+                        "the server does not accept this user with this password",
+                        "check the options user and password, or password-file; and whether this user"
+                                + " requires TLS (sslMode=" + (mysql ? "VERIFY_IDENTITY" : "verify-full")
+                                + ") or a certificate",
+                        null);
+            case 1130 ->
+                new Refusal(
+                        "the server does not accept connections from this host",
+                        "create the user for this host, as in CREATE USER app@'%'",
+                        null);
+            case 1044 ->
+                new Refusal(
+                        "this user may not use that database",
+                        "GRANT SELECT, INSERT, UPDATE ON its table mortise_lock to the user",
+                        null);
+            default -> {
+                String message = String.valueOf(e.getMessage());
+                for (Throwable cause = e; cause != null; cause = cause.getCause()) {
+                    if (cause instanceof SSLException && !isCutOff(cause)) {
+                        yield new Refusal(
+                                "the server's certificate is not trusted, or TLS failed for another reason ("
+                                        + cause.getMessage() + ")",
+                                "check the driver's options sslMode, "
+                                        + (mysql
+                                                ? "trustCertificateKeyStoreUrl and clientCertificateKeyStoreUrl"
+                                                : "serverSslCert and keyStore")
+                                        + ", and the name of the host",
+                                e);
+                    }
+                }
+                if (message.startsWith("error parsing url") || message.contains("jdbc:mysql:")) {
+                    yield new Refusal("the JDBC URL cannot be read", "use the form " + form, null);
+                }
+                yield e;
+            }
+        };
+    }
+
+    /** Connector/J uses TLS by default, so a restart during its handshake is no fault of the certificates. */
+    private boolean isCutOff(Throwable tls) {
+        return mysql && tls.getCause() instanceof IOException;
+    }
+
+    private Properties properties(Driver driver) throws SQLException {
+        Properties inUrl = given;
+        if (inUrl == null) {
+            inUrl = DriverOptions.lenient(driver, prefix + "//host/database", query, mysql, UNDECLARED);
+            given = inUrl;
+        }
+        Properties properties = new Properties();
+        properties.putAll(inUrl);
+        JdbcUrls.setLogin(properties, "user", user);
+        JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
+        String millis = String.valueOf(Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
+        // Both limit only the login: each call sets its own network timeout.
+        properties.putIfAbsent("connectTimeout", millis);
+        properties.setProperty("socketTimeout", properties.getProperty("connectTimeout"));
+        properties.setProperty("tcpKeepAlive", "true");
+        properties.setProperty("allowMultiQueries", String.valueOf(multiStatements));
+        properties.setProperty("dumpQueriesOnException", "false");
+        if (mysql) {
+            // A silent reconnect would lose the session's settings and its lock.
+            Stream.of(
+                            "autoReconnect",
+                            "autoReconnectForPools",
+                            "allowLoadLocalInfile",
+                            "useAffectedRows",
+                            "useServerPrepStmts",
+                            "useCursorFetch")
+                    .forEach(name -> properties.setProperty(name, "false"));
+            return properties;
+        }
+        properties.setProperty("autocommit", "true");
+        properties.setProperty("transactionIsolation", "READ-COMMITTED");
+        // Ours are the sessions, one a connection, made when they are needed.
+        properties.setProperty("pool", "false");
+        // To read the texts of ours costs the server more than to carry them out. Requests of several statements cannot
+        // be prepared.
+        properties.setProperty("useServerPrepStmts", String.valueOf(!multiStatements));
+        // Not what a server may ask for.
+        properties.setProperty("allowLocalInfile", "false");
+        return properties;
+    }
+}

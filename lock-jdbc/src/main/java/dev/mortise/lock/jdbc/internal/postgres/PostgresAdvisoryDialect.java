@@ -1,0 +1,353 @@
+package dev.mortise.lock.jdbc.internal.postgres;
+
+import static dev.mortise.lock.jdbc.internal.connection.SqlErrors.state;
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.ADVISORY;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.connection.Query;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.Session;
+import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Advisory locks of PostgreSQL.
+ *
+ * <p>Several statements go in one request, which is one transaction in auto-commit: each still sees what was committed
+ * before it began, not before the request (READ COMMITTED), so that what follows a lock sees what the lock waited for.
+ * Advisory locks of a session take no part in the transaction: they are there at once, and stay when it fails.
+ */
+public final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryDialect {
+    public static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
+            StoreEvent.RELEASE_AND_EXPIRY,
+            StoreEvent.CLIENT_CRASH,
+            StoreEvent.CONNECTION_LOSS,
+            StoreEvent.STORE_RESTART);
+
+    static final Guarantees NOT_DURABLE = AdvisoryDialect.guarantees(
+            StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+
+    /** How soon the server notices that who waits in its queue has gone, and lets the next one pass. */
+    private static final String CONNECTION_CHECK = ", set_config('client_connection_check_interval', '500', false)";
+
+    /**
+     * For the rest of the request, so that the second statement acts only with the key. Where a proxy or a driver made two
+     * transactions of them it would be gone, and the second would not act.
+     */
+    private static final String TAKE =
+            "SELECT set_config('mortise.key', pg_try_advisory_lock(?)::text, true)::boolean, pg_backend_pid(); ";
+
+    private static final String CONFIGURE = "SELECT pg_backend_pid(), set_config('idle_session_timeout', ?, false),"
+            + " set_config('idle_in_transaction_session_timeout', ?, false), set_config('lock_timeout', ?, false),"
+            + " set_config('statement_timeout', ?, false),"
+            + " set_config('default_transaction_isolation', 'read committed', false)";
+
+    /**
+     * The block keeps a timeout out of the server's log. The lock can be granted just as the timeout fires, so it is given up
+     * then. The settings carry the parameter in and the result out.
+     */
+    private static final String AWAIT = "SELECT set_config('lock_timeout', ?, true),"
+            + " set_config('statement_timeout', '0', true), pg_backend_pid(), set_config('mortise.key', ?, true);"
+            + " DO $$ BEGIN PERFORM pg_advisory_lock(current_setting('mortise.key')::bigint);"
+            + " PERFORM set_config('mortise.key', 'true', true);"
+            + " EXCEPTION WHEN lock_not_available THEN PERFORM pg_advisory_unlock_all(); END $$;"
+            + " SELECT current_setting('mortise.key') = 'true'";
+
+    /** The wait of a role that may not use PL/pgSQL. */
+    private static final long POLL_MILLIS = 20;
+
+    private static final String UNLOCK = "SELECT pg_advisory_unlock(?), pg_backend_pid()";
+
+    private static final String HOLDS_KEY =
+            "; SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_locks k, (SELECT ?::bigint AS key) q"
+                    + " WHERE k.pid = pg_backend_pid() AND k.locktype = 'advisory' AND k.granted AND k.objsubid = 1"
+                    + " AND k.classid = ((q.key >> 32) & 4294967295)::oid AND k.objid = (q.key & 4294967295)::oid)";
+
+    /** In a pool that others use as well, a session may by chance be where it was. */
+    private static final int COMPARISONS = 20;
+
+    private final Duration callTimeout;
+    private final String acquireWithKey = statements().acquireIf("true");
+    private final String take = TAKE + statements().acquireIf("current_setting('mortise.key', true) = 'true'");
+    private final String release = statements().texts().release() + "; " + UNLOCK;
+
+    /** The server's processes that the open sessions are with, where a proxy is between. */
+    private final Set<Integer> processes = ConcurrentHashMap.newKeySet();
+
+    private volatile boolean proxied;
+    private volatile boolean mayRunBlocks = true;
+
+    /** Whether the server's system can tell it that a client has gone. */
+    private volatile boolean checksConnections = true;
+
+    public PostgresAdvisoryDialect(ConnectionSource source, String schema, LockTable lockTable, Duration callTimeout) {
+        super(source, schema, lockTable, ADVISORY, GUARANTEES, NOT_DURABLE);
+        this.callTimeout = callTimeout;
+    }
+
+    @Override
+    public Object key(String name) {
+        return AdvisoryDialect.hash(schema, tableName, name);
+    }
+
+    // ---- Sessions ------------------------------------------------------------------------------------------------
+
+    @Override
+    public Session open(boolean reopening, long nanos) throws SQLException {
+        long end = System.nanoTime() + nanos;
+        Session session = super.open(reopening, nanos);
+        boolean kept = false;
+        try {
+            int announced = announcedProcess(session.connection());
+            // Once it is known that no proxy is between, the first statement finds out whether one has come.
+            int process = reopening && !proxied ? announced : process(session.connection());
+            if (!reopening) {
+                proxied = process != announced;
+                if (proxied) {
+                    requireOwnProcess(session, process, end);
+                }
+            }
+            if (proxied) {
+                if (!processes.add(process)) {
+                    throw transactionPooling(null);
+                }
+                // A proxy without a reset query hands a session on with the keys that the one before left in it.
+                try (Statement statement = session.connection().createStatement()) {
+                    statement.execute("SELECT pg_advisory_unlock_all()");
+                }
+            }
+            kept = true;
+            return new PinnedSession(session, process);
+        } finally {
+            if (!kept) {
+                session.close();
+            }
+        }
+    }
+
+    private static int process(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT pg_backend_pid()")) {
+            row.next();
+            return row.getInt(1);
+        }
+    }
+
+    /**
+     * Proves that a proxy does not lend the server's sessions out for a transaction each: while another client of it has a
+     * transaction open, this session is where it was, and the other one is elsewhere.
+     */
+    private void requireOwnProcess(Session session, int process, long end) throws SQLException {
+        Session other;
+        try {
+            other = super.open(true, Math.max(1, end - System.nanoTime()));
+        } catch (SQLException e) {
+            throw e instanceof Refusal ? e : unverifiedSession(e);
+        }
+        try (Connection second = other.connection()) {
+            second.setAutoCommit(false);
+            int theirs = process(second);
+            for (int i = 0; i < COMPARISONS; i++) {
+                session.limit(Math.max(1, end - System.nanoTime()));
+                if (theirs == process || process(session.connection()) != process) {
+                    throw transactionPooling(null);
+                }
+            }
+            second.rollback();
+        } catch (SQLException e) {
+            throw e instanceof Refusal ? e : unverifiedSession(e);
+        } finally {
+            other.close();
+        }
+    }
+
+    private static Refusal unverifiedSession(SQLException e) {
+        return Refusal.temporary(
+                "proxy detected, and the check of its pool mode, which needs two connections at once, failed: "
+                        + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
+                "connect directly, or set pool_mode=session with enough connections for this client, or use"
+                        + " strategy=table",
+                e);
+    }
+
+    private static Refusal transactionPooling(@Nullable SQLException e) {
+        return new Refusal(
+                "transaction-pooling proxy detected (such as PgBouncer with pool_mode=transaction): an"
+                        + " advisory lock would stay behind in a shared server session",
+                "connect directly, or set pool_mode=session for this role, or use strategy=table",
+                e);
+    }
+
+    /** A session, and the process of the server that it must be with at each statement. */
+    private final class PinnedSession implements Session {
+        private final Session session;
+        private final int process;
+
+        PinnedSession(Session session, int process) {
+            this.session = session;
+            this.process = process;
+        }
+
+        @Override
+        public Connection connection() {
+            return session.connection();
+        }
+
+        @Override
+        public void limit(long nanos) throws SQLException {
+            session.limit(nanos);
+        }
+
+        @Override
+        public <T> T request(Request<T> request) throws SQLException {
+            return session.request(request);
+        }
+
+        @Override
+        public void requireAlive() throws SQLException {
+            session.requireAlive();
+        }
+
+        @Override
+        public void requireSameStore() throws SQLException {
+            session.requireSameStore();
+        }
+
+        @Override
+        public void close() {
+            processes.remove(process);
+            session.close();
+        }
+    }
+
+    private static void requireSame(PreparedConnection db, Object process) throws SQLException {
+        if (!process.equals(((PinnedSession) db.session).process)) {
+            throw transactionPooling(null);
+        }
+    }
+
+    @Override
+    public void configure(PreparedConnection db, long leaseMillis) throws SQLException {
+        String idle = String.valueOf(leaseMillis);
+        // Half of it, so that the server gives up, and says so, before we do.
+        String waits = String.valueOf(Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout.toNanos() / 2)));
+        String all = String.valueOf(Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis())));
+        String sql = CONFIGURE;
+        if (db.session.connection().getMetaData().getDatabaseMajorVersion() >= 17) {
+            // A wait in the queue is a transaction, too.
+            sql += ", set_config('transaction_timeout', '0', false)";
+        }
+        if (checksConnections) {
+            try {
+                configure(db, sql + CONNECTION_CHECK, idle, idle, waits, all);
+                return;
+            } catch (SQLException e) {
+                if (!state(e).equals("22023")) {
+                    throw e;
+                }
+                // Its system does not offer it.
+                checksConnections = false;
+            }
+        }
+        configure(db, sql, idle, idle, waits, all);
+    }
+
+    private static void configure(PreparedConnection db, String sql, Object... parameters) throws SQLException {
+        requireSame(db, db.queries(sql, parameters).get(0).get(0)[0]);
+    }
+
+    @Override
+    public String acquireWithKey(PreparedConnection db) {
+        return acquireWithKey;
+    }
+
+    // ---- Keys ----------------------------------------------------------------------------------------------------
+
+    @Override
+    public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
+            throws SQLException {
+        List<List<Object[]>> answers = db.queries(take, db.withLockWait(key, name, owner, leaseMillis));
+        Object[] first = answers.get(0).get(0);
+        requireSame(db, first[1]);
+        List<Object[]> rows = answers.get(1);
+        return new TakeResult((Boolean) first[0], rows.isEmpty() ? null : (Long) rows.get(0)[0]);
+    }
+
+    @Override
+    public boolean tryLock(PreparedConnection db, Object key) throws SQLException {
+        Object[] row = db.queries("SELECT pg_try_advisory_lock(?), pg_backend_pid()", key)
+                .get(0)
+                .get(0);
+        requireSame(db, row[1]);
+        return (Boolean) row[0];
+    }
+
+    @Override
+    public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
+        if (mayRunBlocks) {
+            try {
+                List<List<Object[]>> answers = db.queries(AWAIT, String.valueOf(millis), key.toString());
+                requireSame(db, answers.get(0).get(0)[2]);
+                return (Boolean) answers.get(2).get(0)[0];
+            } catch (SQLException e) {
+                // The block did not start: the language is forbidden or missing.
+                if (!Set.of("42501", "42704").contains(state(e))) {
+                    throw e;
+                }
+                mayRunBlocks = false;
+            }
+        }
+        for (Deadline end = Deadline.after(Duration.ofMillis(millis)); !end.isOver(); ) {
+            end.pauseUninterruptibly(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
+            if (tryLock(db, key)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    @Override
+    public boolean unlock(PreparedConnection db, Object key) throws SQLException {
+        return unlocked(db, db.queries(UNLOCK, key).get(0));
+    }
+
+    private static boolean unlocked(PreparedConnection db, List<Object[]> rows) throws SQLException {
+        Object[] row = rows.get(0);
+        requireSame(db, row[1]);
+        return (Boolean) row[0];
+    }
+
+    @Override
+    public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
+        List<List<Object[]>> answers = db.queries(release, name, owner, String.valueOf(db.lockWaitMillis), key);
+        List<Object[]> rows = answers.get(0);
+        return new ReleaseResult(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, answers.get(1)));
+    }
+
+    @Override
+    public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
+        Query query = statements().renew(List.of(grant));
+        Object[] parameters = java.util.Arrays.copyOf(
+                query.parameters().toArray(), query.parameters().size() + 1);
+        parameters[parameters.length - 1] = key;
+        List<List<Object[]>> answers = db.queries(query.sql() + HOLDS_KEY, parameters);
+        List<Object[]> rows = answers.get(0);
+        long lease = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
+        return new RenewalResult(lease, (Boolean) answers.get(1).get(0)[0]);
+    }
+}

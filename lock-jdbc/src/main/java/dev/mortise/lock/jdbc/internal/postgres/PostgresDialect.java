@@ -1,0 +1,251 @@
+package dev.mortise.lock.jdbc.internal.postgres;
+
+import static dev.mortise.lock.jdbc.internal.connection.SqlErrors.state;
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.TABLE;
+
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.ServerSession;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
+import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Locale;
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/** PostgreSQL, whose server's clock is the database's clock. */
+public class PostgresDialect extends ServerDialect {
+    public static final String DDL = "postgresql.sql";
+
+    /** With settings under which what was committed is on the disk. */
+    public static final Guarantees GUARANTEES = RowGuarantees.of(
+            StoreEvent.RELEASE_AND_EXPIRY,
+            StoreEvent.CLIENT_CRASH,
+            StoreEvent.CONNECTION_LOSS,
+            StoreEvent.STORE_RESTART);
+
+    /** Without: a crash of the server may bring a row back as it was some time before. */
+    static final Guarantees NOT_DURABLE =
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+
+    private static final int OLDEST_VERSION = 14;
+
+    /** The form of PostgreSQL's own {@code version()}. Imitations add their name, or leave out the compiler. */
+    private static final Pattern GENUINE = Pattern.compile(
+            "PostgreSQL \\d+(\\.\\d+|[a-z]+\\d*)( \\((?![^)]*(Greenplum|Cloudberry))[^)]*\\))?( on \\S+)?, compiled by .*, \\d+-bit");
+
+    final String schema;
+    final String tableName;
+    private final Guarantees whenDurable;
+    private final Guarantees whenNotDurable;
+
+    /** The schema as it stands in a statement. */
+    private final String quotedSchema;
+
+    private final String table;
+    private final PostgresStatements statements;
+
+    /** Whether sessions default to another isolation than READ COMMITTED. */
+    private volatile boolean isolate;
+
+    public PostgresDialect(ConnectionSource source, String schema, LockTable lockTable) {
+        this(source, schema, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
+    }
+
+    /** The same for another strategy. */
+    PostgresDialect(
+            ConnectionSource source,
+            String schema,
+            LockTable lockTable,
+            String strategy,
+            Guarantees whenDurable,
+            Guarantees whenNotDurable) {
+        super(source, lockTable, strategy);
+        this.schema = schema;
+        this.whenDurable = whenDurable;
+        this.whenNotDurable = whenNotDurable;
+        if (schema.isEmpty() || schema.indexOf('\0') >= 0 || schema.getBytes(StandardCharsets.UTF_8).length > 63) {
+            throw new IllegalArgumentException("schema must be a name of 1 to 63 bytes");
+        }
+        quotedSchema = '"' + schema.replace("\"", "\"\"") + '"';
+        tableName = lockTable.name().toLowerCase(Locale.ROOT);
+        table = quotedSchema + (tableName.equals(LockTable.DEFAULT_NAME) ? "." + tableName : ".\"" + tableName + '"');
+        statements = new PostgresStatements(table, strategy);
+    }
+
+    @Override
+    public Guarantees guarantees() {
+        return isDurable() ? whenDurable : whenNotDurable;
+    }
+
+    @Override
+    public SqlErrors errors() {
+        return new PostgresErrors(table, quotedSchema);
+    }
+
+    @Override
+    public final PostgresStatements statements() {
+        return statements;
+    }
+
+    @Override
+    public ServerSession session(Connection connection) {
+        return new PostgresSession(connection, source, errors(), isolate);
+    }
+
+    @Override
+    public final String product() {
+        return "PostgreSQL";
+    }
+
+    /** In one statement. */
+    @Override
+    public final void probe(Connection connection, boolean reopening, long end) throws SQLException {
+        boolean tableExists;
+        boolean usable;
+        try (PreparedStatement statement = connection.prepareStatement("SELECT pg_is_in_recovery(),"
+                + " current_setting('transaction_read_only'), current_setting('transaction_isolation'),"
+                + " current_setting('server_version_num')::int / 10000, current_setting('fsync'),"
+                + " current_setting('full_page_writes'), coalesce(t.relpersistence, 'p') = 'p',"
+                + " t.oid IS NOT NULL, has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'INSERT')"
+                + " AND has_table_privilege(t.oid, 'UPDATE'), n.oid IS NOT NULL, version(), pg_backend_pid()"
+                + " FROM (SELECT ?::text AS name) q LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = q.name"
+                + " LEFT JOIN pg_catalog.pg_class t ON t.relnamespace = n.oid AND t.relname = ?")) {
+            statement.setString(1, schema);
+            statement.setString(2, tableName);
+            try (ResultSet row = statement.executeQuery()) {
+                row.next();
+                if (!row.getString(11).startsWith("PostgreSQL ")) {
+                    throw new Refusal(
+                            "the server uses the PostgreSQL protocol but is not PostgreSQL: "
+                                    + row.getString(11).split("[ ,]", 2)[0],
+                            "use a PostgreSQL server; locks on other servers may not be exclusive",
+                            null);
+                }
+                if (!reopening && !GENUINE.matcher(row.getString(11)).matches()) {
+                    System.getLogger(PostgresDialect.class.getName())
+                            .log(
+                                    System.Logger.Level.WARNING,
+                                    store() + ": the server may only imitate PostgreSQL, and locks on it are untested;"
+                                            + " check them with mortise tck. Its version: " + row.getString(11));
+                }
+                if (row.getBoolean(1)) {
+                    throw Refusal.temporary(
+                            "this server is a replica, which can neither grant locks nor report their holders",
+                            "connect to the primary; with several hosts in the URL add targetServerType=primary",
+                            null);
+                }
+                boolean proxied = isProxied(connection, row.getInt(12));
+                if (row.getString(2).equals("on")) {
+                    makeWritable(connection, source.ownsConnections() && !proxied);
+                }
+                if (row.getInt(4) < OLDEST_VERSION) {
+                    throw new Refusal(
+                            "the server is PostgreSQL " + row.getInt(4), "use " + OLDEST_VERSION + " or later", null);
+                }
+                // Strategy advisory sets the isolation of its sessions.
+                isolate = strategy().equals(TABLE) && !row.getString(3).equals("read committed");
+                // A proxy may lend the server's session to others between two statements.
+                if (source.ownsConnections() && strategy().equals(TABLE) && proxied) {
+                    Drivers.call(connection, Drivers.POSTGRES, "setPrepareThreshold", 0);
+                }
+                recordDurability(
+                        row.getString(5).equals("on") && row.getString(6).equals("on") && row.getBoolean(7),
+                        reopening,
+                        "fsync or full_page_writes is off, or the lock table is unlogged");
+                tableExists = row.getBoolean(8);
+                usable = row.getBoolean(9);
+                if (!row.getBoolean(10)) {
+                    throw new Refusal(
+                            "there is no schema " + quotedSchema,
+                            "create it, or set the option schema to another schema",
+                            null);
+                }
+            }
+        }
+        if (!tableExists) {
+            if (reopening) {
+                throw new Refusal(
+                        "the table " + table + " was dropped while it was in use",
+                        "restore it, or stop all programs that use it first",
+                        null);
+            }
+            create(connection, end);
+        } else if (!usable) {
+            throw new Refusal(
+                    "this role may not use the table " + table,
+                    "GRANT SELECT, INSERT, UPDATE ON " + table + " TO the role",
+                    null);
+        }
+        try (PreparedStatement statement =
+                connection.prepareStatement(statements.texts().lookUp())) {
+            // No lock has this name; a table with other columns fails here.
+            statement.setString(1, "");
+            statement.executeQuery().close();
+        }
+    }
+
+    /** Overrides the default of a role or database in a session of our own. The server's default indicates a demoted primary. */
+    private static void makeWritable(Connection connection, boolean ownSession) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            try (ResultSet row = statement.executeQuery("SELECT 1 FROM pg_catalog.pg_settings WHERE name ="
+                    + " 'default_transaction_read_only' AND source IN ('configuration file', 'command line')")) {
+                if (row.next()) {
+                    throw Refusal.temporary(
+                            "the server has default_transaction_read_only on, as a demoted primary does",
+                            "connect to the primary, or ALTER ROLE … SET default_transaction_read_only = off",
+                            null);
+                }
+            }
+            if (!ownSession) {
+                throw new Refusal(
+                        "transactions are read-only here",
+                        "ALTER ROLE … SET default_transaction_read_only = off, or use a writable DataSource",
+                        null);
+            }
+            statement.execute("SET default_transaction_read_only = off");
+        }
+    }
+
+    /** The process that the other side named at connect: a proxy names none of the server's. Zero if unknown. */
+    static int announcedProcess(Connection connection) {
+        return Drivers.call(connection, Drivers.POSTGRES, "getBackendPID") instanceof Integer process ? process : 0;
+    }
+
+    private static boolean isProxied(Connection connection, int process) {
+        return announcedProcess(connection) != process;
+    }
+
+    /** Eight clients may come here at the same moment: IF NOT EXISTS looks first, and can fail at the second. */
+    private void create(Connection connection, long end) throws SQLException {
+        while (true) {
+            try (Statement statement = connection.createStatement()) {
+                statement.execute(lockTable.ddl(DDL, table));
+                return;
+            } catch (SQLException e) {
+                boolean raced = Set.of("23505", "42P07", "42710").contains(state(e));
+                if (!raced || System.nanoTime() - end > 0) {
+                    throw state(e).equals("42501")
+                            ? new Refusal(
+                                    "the lock table does not exist, and this role may not create it in the schema "
+                                            + quotedSchema,
+                                    "run the statement CREATE TABLE … mortise_lock from the bundled"
+                                            + " postgresql.sql in that schema once, and GRANT SELECT, INSERT, UPDATE"
+                                            + " on it; or set the option schema to another schema",
+                                    e)
+                            : e;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+package dev.mortise.lock.jdbc.internal.postgres;
+
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.ServerSession;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A connection to PostgreSQL. It changes no setting of the server's session, which a proxy may lend to others between
+ * two requests.
+ *
+ * <p>It cancels every request that it gives up. A commit that waits for a standby ignores both {@code statement_timeout}
+ * and a closed socket, so each timeout would otherwise leave a session on the server.
+ */
+final class PostgresSession extends ServerSession {
+    /**
+     * Lasts for the request's implicit transaction. If the driver splits the request, the statement runs under the
+     * session's isolation, which is safe but causes retries.
+     */
+    private static final String READ_COMMITTED = "SET transaction_isolation = 'read committed'; ";
+
+    /** A proxy forwards a cancel request only while the connection is open. */
+    private static final long CANCEL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private static final ScheduledThreadPoolExecutor TIMER =
+            new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-jdbc-cancel"));
+
+    static {
+        TIMER.setRemoveOnCancelPolicy(true);
+        TIMER.setKeepAliveTime(1, TimeUnit.SECONDS);
+        TIMER.allowCoreThreadTimeOut(true);
+    }
+
+    private final ConnectionSource source;
+    private final boolean isolate;
+
+    /** Unlike the driver's connection and statements, this can send a cancel request after the socket has closed. */
+    private final @Nullable Object executor;
+
+    private long cancelAfter = Long.MAX_VALUE;
+
+    PostgresSession(Connection connection, ConnectionSource source, SqlErrors errors, boolean isolate) {
+        super(connection, source, errors);
+        this.isolate = isolate;
+        this.source = source;
+        executor = Drivers.call(connection, "org.postgresql.core.BaseConnection", "getQueryExecutor");
+    }
+
+    @Override
+    public String limited(String sql) {
+        return isolate ? READ_COMMITTED + sql : sql;
+    }
+
+    @Override
+    public boolean hasPreamble() {
+        return isolate;
+    }
+
+    @Override
+    public void limit(long nanos) throws SQLException {
+        cancelAfter = nanos - nanos / 20;
+        super.limit(Math.max(nanos, cancelAfter + CANCEL_NANOS));
+    }
+
+    @Override
+    public <T> T request(Request<T> request) throws SQLException {
+        AtomicBoolean running = new AtomicBoolean(true);
+        Future<?> timeout = TIMER.schedule(
+                () -> {
+                    if (running.getAndSet(false)) {
+                        cancel();
+                    }
+                },
+                cancelAfter,
+                TimeUnit.NANOSECONDS);
+        try {
+            return super.request(request);
+        } finally {
+            timeout.cancel(false);
+            if (!running.getAndSet(false)) {
+                // A late cancel request could hit the application's next statement.
+                taint();
+            }
+        }
+    }
+
+    @Override
+    public void abandoned() {
+        cancel();
+    }
+
+    /** On a new thread, because it opens a connection to a server that may be silent. */
+    private void cancel() {
+        Threads.start(
+                "mortise-jdbc-cancel",
+                () -> Drivers.invoke(executor, "org.postgresql.core.QueryExecutor", "sendQueryCancel"));
+    }
+
+    /** Costs no round trip unless a transaction is open. */
+    @Override
+    public void requireNoTransaction() throws SQLException {
+        try {
+            // Changes nothing, and fails inside of a transaction.
+            connection.setReadOnly(connection.isReadOnly());
+        } catch (SQLException e) {
+            if (!SqlErrors.state(e).equals("25001")) {
+                throw e;
+            }
+            if (connection.getAutoCommit() || !source.isExclusive(connection) || hasWritten()) {
+                throw transactionOpen(e);
+            }
+            // A rollback would undo the SET statements that the pool ran on a new connection.
+            connection.commit();
+        }
+    }
+
+    private boolean hasWritten() throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet row = statement.executeQuery("SELECT pg_current_xact_id_if_assigned() IS NOT NULL")) {
+            return !row.next() || row.getBoolean(1);
+        }
+    }
+}

@@ -1,0 +1,228 @@
+package dev.mortise.lock.jdbc.internal.postgres;
+
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
+import dev.mortise.lock.jdbc.internal.connection.Connector;
+import dev.mortise.lock.jdbc.internal.connection.DriverOptions;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.JdbcUrls;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections;
+import dev.mortise.lock.spi.StoreUri;
+import java.security.GeneralSecurityException;
+import java.sql.Connection;
+import java.sql.Driver;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Properties;
+import java.util.Set;
+import javax.net.ssl.SSLException;
+import org.jspecify.annotations.Nullable;
+
+/** Connections of our own to the server of a JDBC URL, with settings of our own. */
+public final class PostgresUrl implements ConnectionSource {
+    private static final String PREFIX = "jdbc:postgresql:";
+
+    private final String store;
+    private final String url;
+    private final String query;
+    private final @Nullable String user;
+    private final StoreUri uri;
+    private final boolean advisory;
+    private final Duration callTimeout;
+    private final Connector connector = new Connector(Connector.KEEP_LATE);
+    private final int hosts;
+    private volatile @Nullable Properties given;
+
+    /** PgBouncer refuses them unless it is configured to ignore them. */
+    private volatile boolean startupOptions = true;
+
+    public PostgresUrl(StoreUri uri, Duration callTimeout) {
+        store = uri.toString();
+        String verbatim = JdbcUrls.checked(uri, "jdbc:postgresql://host:port/database?option=value")
+                .text();
+        int question = verbatim.indexOf('?');
+        url = PREFIX + (question < 0 ? verbatim : verbatim.substring(0, question)).substring(PREFIX.length());
+        query = question < 0 ? "" : verbatim.substring(question + 1);
+        user = uri.user().orElse(null);
+        this.uri = uri;
+        advisory = uri.get(ProviderOptions.STRATEGY).equals(StoredLayout.ADVISORY);
+        this.callTimeout = callTimeout;
+        hosts = JdbcUrls.countHosts(url);
+        if (url.indexOf('@') >= 0) {
+            // The driver takes what is before it for a part of the host's name, and shows it.
+            throw new IllegalArgumentException(
+                    "a URL of PostgreSQL must not have user and password before its host: use the options"
+                            + " user and password");
+        }
+    }
+
+    @Override
+    public String store() {
+        return store;
+    }
+
+    @Override
+    public boolean ownsConnections() {
+        return true;
+    }
+
+    /** The driver tries a silent host twice: with TLS and without. */
+    @Override
+    public Duration connectTime() {
+        long own = JdbcUrls.number(query, "connectTimeout");
+        return hosts == 1 && own == 0 ? Duration.ZERO : Duration.ofSeconds((2L * hosts - 1) * hostSeconds());
+    }
+
+    /** How long the driver waits for one host. */
+    private long hostSeconds() {
+        long own = JdbcUrls.number(query, "connectTimeout");
+        long seconds = callTimeout.plusMillis(999).toSeconds();
+        return own > 0 ? own : hosts == 1 ? seconds : Math.max(1, seconds / 3);
+    }
+
+    @Override
+    public Connection connect(long nanos) throws SQLException {
+        Deadline end = Deadline.after(nanos);
+        boolean withOptions = startupOptions;
+        Driver driver = Drivers.find("org.postgresql.", PREFIX, "PostgreSQL", "org.postgresql:postgresql");
+        Properties properties = properties(driver, withOptions);
+        if (!driver.acceptsURL(url)) {
+            // It would show the URL.
+            throw new IllegalArgumentException(
+                    "the JDBC URL cannot be read; expected jdbc:postgresql://host:port/database?option=value");
+        }
+        try {
+            return connector.connect(driver, url, properties, nanos);
+        } catch (Refusal e) {
+            throw e;
+        } catch (SQLException e) {
+            if (withOptions && String.valueOf(e.getMessage()).contains("startup parameter")) {
+                startupOptions = false;
+                return connect(Math.max(1, end.left()));
+            }
+            throw explainFailure(e);
+        }
+    }
+
+    private static SQLException explainFailure(SQLException e) {
+        // The server names the user, the driver's own words may as well: neither they nor the cause are passed on.
+        return switch (SqlErrors.state(e)) {
+            case "28P01" ->
+                new Refusal(
+                        "the server does not accept this user with this password",
+                        "check the options user and password, or password-file",
+                        null);
+            case "28000" ->
+                new Refusal(
+                        "the server does not accept this user from this host",
+                        "check the option user and the server's pg_hba.conf: whether it requires TLS"
+                                + " (sslmode=verify-full in the URL), or a client certificate (sslcert and sslkey)",
+                        null);
+            case "42501" ->
+                new Refusal(
+                        "this user may not connect to the database", "GRANT CONNECT ON DATABASE … TO the role", null);
+            default -> explainTlsFailure(e);
+        };
+    }
+
+    /** The driver says in few cases by a state of its own that it was TLS; its words are in the language of the place. */
+    private static SQLException explainTlsFailure(SQLException e) {
+        boolean handshake = false;
+        for (Throwable each = e.getCause(); each != null; each = each.getCause()) {
+            handshake |= each instanceof SSLException;
+            if (handshake && each instanceof GeneralSecurityException) {
+                return new Refusal(
+                        "the server's certificate is not trusted (" + each.getMessage() + ")",
+                        "set its CA certificate in the URL: sslrootcert=/path/to/file.crt",
+                        null);
+            }
+            if (handshake && each.getCause() == null) {
+                return Refusal.temporary(
+                        "TLS with the server failed (" + each.getMessage() + ")",
+                        "check that the server trusts the certificate of this client (sslcert and sslkey in"
+                                + " the URL), and that both sides support the same TLS versions",
+                        null);
+            }
+        }
+        String state = SqlErrors.state(e);
+        if (String.valueOf(e.getMessage()).contains("startup parameter")) {
+            return new Refusal(
+                    "a proxy refuses a start-up parameter (" + e.getMessage() + ")",
+                    "remove that option from the URL, or add it to PgBouncer's ignore_startup_parameters",
+                    e);
+        }
+        if (state.equals("08004") && String.valueOf(e.getMessage()).contains("SSL")) {
+            return new Refusal(
+                    "the server does not support TLS",
+                    "enable TLS on the server (ssl = on), or remove sslmode from the URL",
+                    null);
+        }
+        if (state.equals("08004")) {
+            return new Refusal(
+                    "the server requires a password, or an authentication method that the driver does not support",
+                    "set the options user and password, or password-file",
+                    null);
+        }
+        if (String.valueOf(e.getMessage()).contains("HostnameVerifier")) {
+            return new Refusal(
+                    "the server's certificate is for another host", "use a host name that the certificate lists", null);
+        }
+        StackTraceElement[] thrown = e.getStackTrace();
+        if (thrown.length > 0 && thrown[0].getClassName().startsWith("org.postgresql.ssl.")) {
+            return new Refusal(
+                    "TLS setup failed: " + String.valueOf(e.getMessage()).replaceAll("\\s+", " "),
+                    "check sslrootcert, sslcert and sslkey in the URL: the files, their permissions, and"
+                            + " pemKeyAlgorithm",
+                    e);
+        }
+        return e;
+    }
+
+    private Properties properties(Driver driver, boolean withOptions) throws SQLException {
+        Properties inUrl = given;
+        if (inUrl == null) {
+            inUrl = DriverOptions.lenient(driver, PREFIX + "//host/database", query, true, Set.of());
+            given = inUrl;
+        }
+        Properties properties = new Properties();
+        properties.putAll(inUrl);
+        JdbcUrls.setLogin(properties, "user", user);
+        JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
+        properties.putIfAbsent("ApplicationName", "mortise");
+        properties.putIfAbsent("tcpKeepAlive", "true");
+        // A request of the largest size goes into the system's buffer at once, also when the server reads nothing: a
+        // read can be limited, a write cannot.
+        properties.putIfAbsent("sendBufferSize", "1048576");
+        if (hosts > 1) {
+            properties.putIfAbsent("targetServerType", "primary");
+        }
+        // Both limit only the login: each call sets its own network timeout.
+        properties.putIfAbsent("connectTimeout", String.valueOf(hostSeconds()));
+        properties.setProperty("socketTimeout", String.valueOf(hostSeconds()));
+        properties.setProperty("readOnly", "false");
+        properties.setProperty("autosave", "never");
+        // With other values the driver sends the statements of one request as separate transactions.
+        properties.setProperty("stringtype", "varchar");
+        // With forced binary transfer it misreads their results.
+        properties.replace("prepareThreshold", "-1", "1");
+        if (advisory) {
+            properties.setProperty("preferQueryMode", "extended");
+        }
+        properties.setProperty("assumeMinServerVersion", "14");
+        if (!withOptions) {
+            return properties;
+        }
+        // With the connection, so that there is no round trip, no moment without, and nothing left in a proxy's pool.
+        // Above the role's and the database's own. The server gives a statement up before we do.
+        String settings = "-c default_transaction_isolation=read\\ committed"
+                + " -c lock_timeout=" + TableConnections.LONGEST_WAIT + " -c statement_timeout="
+                + Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
+        String before = properties.getProperty("options");
+        properties.setProperty("options", before == null ? settings : before + " " + settings);
+        return properties;
+    }
+}

@@ -1,0 +1,48 @@
+package dev.mortise.lock.jdbc.internal.sql;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import java.sql.SQLException;
+import java.sql.SQLRecoverableException;
+import java.sql.SQLTransientException;
+import java.util.NoSuchElementException;
+
+/** Turns a driver's errors into exceptions for callers. The error-code tables are in each {@link SqlErrors}. */
+public final class Failures {
+    private Failures() {}
+
+    /** A failed statement or connection attempt. */
+    public static LockStoreException of(Dialect dialect, String operation, SQLException error, boolean effect) {
+        SqlErrors errors = dialect.errors();
+        StoreFailure failure = isTransient(errors, error)
+                ? StoreFailure.unavailable(errors.describe(error), errors.advice(error), effect, error)
+                : new StoreFailure(errors.describe(error), errors.advice(error), effect, error);
+        return failure.toException(dialect.store(), operation);
+    }
+
+    private static boolean isTransient(SqlErrors errors, SQLException error) {
+        if (error instanceof Refusal refusal) {
+            return refusal.isTemporary();
+        }
+        // A pool's timeout has the state of its last connection error, or none if it is only exhausted.
+        boolean poolTimeout = error.getSQLState() == null
+                && (error instanceof SQLTransientException || error.getCause() instanceof NoSuchElementException);
+        return poolTimeout
+                || error instanceof SQLRecoverableException
+                || errors.isBusy(error)
+                || errors.isBroken(error)
+                || errors.isInFailover(error);
+    }
+
+    /** A timeout inside the client, such as a wait for a free connection. */
+    public static LockStoreException timeout(
+            String store, String operation, String what, String advice, boolean effect) {
+        return StoreFailure.unavailable(what, advice, effect, null).toException(store, operation);
+    }
+
+    public static LockStoreException closed(String store, String operation) {
+        return StoreFailure.closed().toException(store, operation);
+    }
+}

@@ -1,0 +1,48 @@
+package dev.mortise.lock.jdbc.internal.sql;
+
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Option;
+import dev.mortise.lock.spi.StoreUri;
+
+/**
+ * The name of the lock table, and whether a client creates it.
+ *
+ * @param name a plain SQL identifier, whose case each database treats as it does without quotes
+ */
+public record LockTable(String name, boolean create) {
+    /** As in the shipped DDL. */
+    public static final String DEFAULT_NAME = "mortise_lock";
+
+    public static final Option<String> NAME =
+            Option.text("table", DEFAULT_NAME, "The lock table; the same for all clients that share locks.");
+    public static final Option<Boolean> CREATE =
+            Option.flag("create-table", true, "Whether to create the lock table if it is missing.");
+
+    public LockTable {
+        if (!name.matches("[A-Za-z_]\\w{0,62}")) {
+            throw new IllegalArgumentException(
+                    "option table must be 1 to 63 letters, digits and underscores, not starting"
+                            + " with a digit, and without a schema or database: " + Claim.printable(name));
+        }
+    }
+
+    public static LockTable of(StoreUri uri) {
+        return new LockTable(uri.get(NAME), uri.get(CREATE));
+    }
+
+    /**
+     * The statement that creates the missing table, or a refusal if this client must not.
+     *
+     * @param qualified the table as statements name it
+     */
+    public String ddl(String resource, String qualified) throws Refusal {
+        if (!create) {
+            throw new Refusal(
+                    "the table " + qualified + " does not exist, and create-table is false",
+                    "create it first, with the statement for " + DEFAULT_NAME + " in the bundled " + resource,
+                    null);
+        }
+        return Ddl.createTable(resource, DEFAULT_NAME).replace("EXISTS " + DEFAULT_NAME, "EXISTS " + qualified);
+    }
+}

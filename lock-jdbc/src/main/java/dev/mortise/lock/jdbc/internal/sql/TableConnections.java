@@ -1,0 +1,284 @@
+package dev.mortise.lock.jdbc.internal.sql;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.jdbc.internal.connection.Connector;
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
+import dev.mortise.lock.jdbc.internal.connection.SessionSource;
+import dev.mortise.lock.spi.BackendContext;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs statements on rows over the sessions of a {@link SessionSource}, and retries while the database is busy.
+ * Thread-safe.
+ *
+ * <p>A call has a connection for one statement, never while it waits to retry. Where statements can block on a row,
+ * renewals and releases have reserved connections. All waits end at the deadline or at {@link #close}.
+ */
+public final class TableConnections {
+    /**
+     * Sleeps before the next try to write: SQLite has no queue for its write lock, so whoever asks more often gets it
+     * sooner. Short at first, because others mostly keep it for one commit.
+     */
+    private static final long FIRST_SLEEP = TimeUnit.MICROSECONDS.toNanos(200);
+
+    private static final long LONGEST_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+
+    /** To connect takes longer than to write, and is in the way of others who connect: so these are longer, too. */
+    private static final long FIRST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+
+    private static final long LONGEST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(200);
+
+    /**
+     * How long a statement may wait inside of the database for somebody else's lock, in milliseconds, before it is tried
+     * again: so that an interrupt, a close and the end of the patience are noticed, and the session is free for others.
+     */
+    public static final long LONGEST_WAIT = 250;
+
+    private final Lane acquires;
+    private final Lane renewals;
+    private final Lane others;
+
+    private volatile boolean closed;
+    private final Dialect dialect;
+    private final BackendContext context;
+    private final SessionSource source;
+
+    /** Uses at most so many sessions at once: one, or at least three. */
+    public TableConnections(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
+        this.dialect = dialect;
+        this.context = context;
+        this.source = source;
+        int reserved = Math.max(1, sessions / 4);
+        acquires = new Lane(Math.max(1, sessions - 2 * reserved));
+        renewals = sessions == 1 ? acquires : new Lane(reserved);
+        others = sessions == 1 ? acquires : new Lane(reserved);
+    }
+
+    /** Connects, so that what is wrong with the database is found out now. Waits for a driver that tries several hosts. */
+    public void open() {
+        Deadline search = Deadline.after(dialect.connectTime());
+        while (true) {
+            try {
+                uninterrupted("open", Effect.NONE, (db, since) -> true);
+                return;
+            } catch (LockStoreException e) {
+                if (!(e.getCause() instanceof Connector.Timeout) || search.isOver()) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    /** An interruptible call that may wait for the patience plus the call timeout. */
+    public Call forAcquire(Duration patience) {
+        return new Call(acquires, Deadline.after(patience).plus(Nanos.of(context.callTimeout())));
+    }
+
+    public <T> T forRenewal(Steps<T> steps) {
+        return uninterrupted(renewals, context.callTimeout(), steps);
+    }
+
+    public <T> T uninterrupted(Steps<T> steps) {
+        return uninterrupted(others, context.callTimeout(), steps);
+    }
+
+    public <T> T uninterrupted(String operation, Effect effect, Work<T> work) {
+        return uninterrupted(call -> send(operation, effect, call, work));
+    }
+
+    /** As the last part of a call, of which this much is left. */
+    public <T> T uninterrupted(Duration left, String operation, Effect effect, Work<T> work) {
+        return uninterrupted(others, left, call -> send(operation, effect, call, work));
+    }
+
+    private <T> T uninterrupted(Lane lane, Duration limit, Steps<T> steps) {
+        try (Deadline deadline = Deadline.uninterruptible(limit)) {
+            return steps.run(new Call(lane, deadline));
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** A row of our format, or null if the name has none. */
+    public @Nullable Row lookUp(String operation, String name, Call call) throws InterruptedException {
+        List<Row> rows = send(
+                operation,
+                Effect.NONE,
+                call,
+                (db, since) -> db.query(dialect.statements().texts().lookUp(), Row::new, name));
+        return StoredLayout.knownRow(rows, dialect.store(), operation);
+    }
+
+    /** Does the work in its turn, again and again while the database is busy with others, until the wait is over. */
+    public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
+        long sleep = FIRST_SLEEP;
+        long openingSleep = FIRST_OPENING_SLEEP;
+        for (boolean first = true; ; first = false) {
+            if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
+                throw closed
+                        ? Failures.closed(dialect.store(), operation)
+                        : Failures.timeout(
+                                dialect.store(),
+                                operation,
+                                "other calls of this client kept the connection for too long",
+                                dialect.sessions() == 1
+                                        ? "look for a slow or hanging disk"
+                                        : "look for a slow or hanging server, and for transactions that keep"
+                                                + " rows locked",
+                                false);
+            }
+            Busy busy;
+            try {
+                return attempt(operation, effect, call, work, first);
+            } catch (Busy e) {
+                busy = e;
+            } finally {
+                call.lane.turns.release();
+            }
+            long delay = busy.opening ? openingSleep : sleep;
+            // Between a half and one and a half, so that clients do not march in step.
+            long least = Math.min(
+                    dialect.errors().minRetryNanos(), context.callTimeout().toNanos() / 2);
+            if (limit(call) <= least || call.deadline.isOver()) {
+                throw Failures.of(dialect, operation, busy.cause, false);
+            }
+            call.deadline.pause(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
+            if (busy.opening) {
+                openingSleep = Math.min(openingSleep * 2, LONGEST_OPENING_SLEEP);
+            } else {
+                sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP);
+            }
+        }
+    }
+
+    private <T> T attempt(String operation, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
+        boolean sent = false;
+        PreparedConnection db = null;
+        boolean keep = false;
+        try {
+            if (closed) {
+                throw Failures.closed(dialect.store(), operation);
+            }
+            db = source.borrow(limit(call));
+            db.session.limit(limit(call));
+            // Half of what is left: the database gives a wait up, and says so, before we do.
+            db.lockWaitMillis = dialect.statements().limitsWaits()
+                    ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
+                    : 0;
+            sent = true;
+            T answer;
+            try {
+                // Before the send, and anew for every one: the lease counts from the request that started it.
+                PreparedConnection using = db;
+                answer = using.session.run(() -> work.on(using, context.nanoTime()));
+            } catch (SQLException e) {
+                if (dialect.errors().isBusy(e)) {
+                    // A store that has been moved away can be busy for ever.
+                    db.session.requireSameStore();
+                }
+                throw e;
+            }
+            db.session.requireSameStore();
+            keep = true;
+            return answer;
+        } catch (SQLException e) {
+            if (closed && !sent) {
+                throw Failures.closed(dialect.store(), operation);
+            }
+            if (dialect.errors().isBroken(e) && db != null) {
+                source.discardIdle();
+            }
+            if (dialect.errors().isBusy(e)) {
+                keep = !dialect.errors().isBroken(e);
+                throw new Busy(e, !sent);
+            }
+            if (dialect.errors().isBroken(e) && call.lane == renewals && db != null && first) {
+                // A renewal can be resent, over a new session and within the same limit.
+                throw new Busy(e, false);
+            }
+            throw Failures.of(
+                    dialect,
+                    operation,
+                    e,
+                    sent && effect == Effect.WRITE && dialect.errors().mayHaveTakenEffect(e));
+        } finally {
+            if (db != null) {
+                source.giveBack(db, keep);
+            }
+        }
+    }
+
+    /** The time limit of the next statement; positive. */
+    private long limit(Call call) {
+        return Math.max(1, call.deadline.part(context.callTimeout()).left());
+    }
+
+    public void close() {
+        closed = true;
+        source.close();
+        try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
+            for (Lane lane : new LinkedHashSet<>(List.of(acquires, renewals, others))) {
+                // A call that outlasts this wait closes its own connection.
+                if (deadline.awaitUninterruptibly(
+                        (timeout, unit) -> lane.turns.tryAcquire(lane.width, timeout, unit))) {
+                    lane.turns.release(lane.width);
+                }
+            }
+        }
+        source.closeRemaining();
+    }
+
+    /** One SPI call, which may send several statements. */
+    public record Call(Lane lane, Deadline deadline) {}
+
+    public interface Steps<T> {
+        T run(Call call) throws InterruptedException;
+    }
+
+    /** The calls that share some of the sessions. Fair, so that nobody is overtaken for ever. */
+    static final class Lane {
+        private final int width;
+        private final Semaphore turns;
+
+        Lane(int width) {
+            this.width = width;
+            turns = new Semaphore(width, true);
+        }
+    }
+
+    public enum Effect {
+        /** Reads, or writes what needs no undoing. */
+        NONE,
+        WRITE
+    }
+
+    public interface Work<T> {
+        /**
+         * Runs the statement. {@code since} is the ticker before the send.
+         */
+        T on(PreparedConnection db, long since) throws SQLException;
+    }
+
+    /** Somebody else's write is in the way. Without a stack: it is made often, and caught at once. */
+    private static final class Busy extends Exception {
+        private static final long serialVersionUID = 1;
+
+        private final SQLException cause;
+        private final boolean opening;
+
+        Busy(SQLException cause, boolean opening) {
+            super(null, cause, false, false);
+            this.cause = cause;
+            this.opening = opening;
+        }
+    }
+}

@@ -1,0 +1,292 @@
+package dev.mortise.lock.jdbc.internal.sqlite;
+
+import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
+
+import dev.mortise.lock.jdbc.internal.connection.DriverOptions;
+import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import dev.mortise.lock.jdbc.internal.connection.Session;
+import dev.mortise.lock.jdbc.internal.connection.SessionSource;
+import dev.mortise.lock.jdbc.internal.connection.SingleSession;
+import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.LockStatements;
+import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.spi.StoreUri;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.Driver;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Properties;
+import java.util.TreeMap;
+import java.util.function.UnaryOperator;
+import java.util.logging.Level;
+import java.util.logging.Logger;
+import org.jspecify.annotations.Nullable;
+
+/** SQLite: one file, used by the processes of one machine, whose clock is the database's clock. */
+public final class SqliteDialect implements Dialect {
+    public static final String DDL = "sqlite.sql";
+
+    public static final Guarantees GUARANTEES = RowGuarantees.of(
+            StoreEvent.RELEASE_AND_EXPIRY,
+            StoreEvent.CLIENT_CRASH,
+            StoreEvent.CONNECTION_LOSS,
+            StoreEvent.STORE_RESTART);
+
+    /** Settings that the lock depends on, with what SQLite must answer. Set by us, whatever the URL says. */
+    private static final Map<String, String[]> SETTINGS = Map.of(
+            // An exclusive connection would keep everybody else out between its statements.
+            "locking_mode", new String[] {"NORMAL", "normal"},
+            // Readers do not wait for writers, and a kill at any moment leaves a whole database.
+            "journal_mode", new String[] {"WAL", "wal"},
+            // A commit is on the disk before it is answered; with less a crash of the machine brings tokens back.
+            "synchronous", new String[] {"FULL", "2"},
+            // As above on a Mac, where a flush otherwise ends in the drive's cache.
+            "fullfsync", new String[] {"1", "1"},
+            "checkpoint_fullfsync", new String[] {"1", "1"},
+            // With a shared cache, another connection's write is seen before it is committed.
+            "read_uncommitted", new String[] {"0", "0"});
+
+    /**
+     * Milliseconds for which SQLite waits itself while a connection is made. Turning a new file into one with a log takes
+     * a moment without any reader, and only a waiter inside SQLite keeps new readers out meanwhile: several processes
+     * that start at once, and just come back, can keep each other from it for seconds. Afterwards we wait ourselves.
+     */
+    private static final int BUSY_TIMEOUT = 100;
+
+    private final LockTable lockTable;
+    private final String table;
+    private final LockStatements statements;
+    private final String store;
+    private final StoreFile file;
+    private final String query;
+    private final UnaryOperator<Connection> wrapping;
+
+    public SqliteDialect(StoreUri uri) {
+        this(uri, StoreFile::fileSystem, connection -> connection);
+    }
+
+    /**
+     * For tests.
+     *
+     * @param fileSystems the type of the file system of a path
+     * @param wrapping put around each connection that the lock then uses
+     */
+    public SqliteDialect(StoreUri uri, StoreFile.FileSystems fileSystems, UnaryOperator<Connection> wrapping) {
+        this.store = uri.toString();
+        this.wrapping = wrapping;
+        lockTable = LockTable.of(uri);
+        table = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
+        statements = new SqliteStatements(table);
+        // The driver trims it, too.
+        String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
+        int question = rest.indexOf('?');
+        String name = question < 0 ? rest : rest.substring(0, question);
+        query = question < 0 ? "" : rest.substring(question + 1);
+        if (name.isEmpty() || name.startsWith(":") || name.startsWith("file:")) {
+            throw new IllegalArgumentException(
+                    "the store must be a file, given by its path as in jdbc:sqlite:/folder/file.db, not '" + name
+                            + "': an in-memory database is not shared with other processes, and a file: URI"
+                            + " can disable locking");
+        }
+        file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
+    }
+
+    @Override
+    public String store() {
+        return store;
+    }
+
+    @Override
+    public Guarantees guarantees() {
+        return GUARANTEES;
+    }
+
+    @Override
+    public SqlErrors errors() {
+        return new SqliteErrors(file);
+    }
+
+    @Override
+    public LockStatements statements() {
+        return statements;
+    }
+
+    /** One: SQLite has one write lock, and whoever waits for it waits outside of the connection. */
+    @Override
+    public int sessions() {
+        return 1;
+    }
+
+    @Override
+    public SessionSource sessionSource(Duration callTimeout) {
+        return new SingleSession(this);
+    }
+
+    @Override
+    public Session open(boolean reopening, long nanos) throws SQLException {
+        Driver driver = Drivers.find("org.sqlite.", "jdbc:sqlite:", "SQLite", "org.xerial:sqlite-jdbc");
+        DriverOptions.requireKnown(driver, "jdbc:sqlite:", query);
+        file.requireUsable(reopening);
+        SqliteLibraryGuard guard = SqliteLibraryGuard.enter(driver, file.real());
+        Session session = null;
+        try {
+            session = open(driver, reopening, guard);
+            return session;
+        } finally {
+            if (session == null) {
+                guard.leave();
+            }
+        }
+    }
+
+    private Session open(Driver driver, boolean reopening, SqliteLibraryGuard guard) throws SQLException {
+        // The file is made by one connection and used by the next: only a file that was there before and after has
+        // certainly been the one opened. (Looking at what is open would take opening it ourselves, and closing a file
+        // drops all locks that this process has on it.)
+        for (int i = 0; i < 10; i++) {
+            String before = file.identity();
+            if (before != null && SqliteSession.LOST.contains(before)) {
+                throw new Refusal(
+                        "the -wal or -shm file was deleted while this program used it",
+                        "restart this program: SQLite cannot reopen the file in this process",
+                        null);
+            }
+            Connection connection = connect(driver, reopening);
+            boolean kept = false;
+            try {
+                configure(connection);
+                Path real = realPath(connection);
+                String[] companions = {StoreFile.identity(real + "-wal"), StoreFile.identity(real + "-shm")};
+                String after = file.identity();
+                if (after != null && after.equals(before) && companions[0] != null && companions[1] != null) {
+                    file.requireOneName();
+                    Session session =
+                            new SqliteSession(wrapping.apply(connection), file, real, after, companions, guard);
+                    kept = true;
+                    return session;
+                }
+            } finally {
+                if (!kept) {
+                    SqliteSession.close(connection);
+                }
+            }
+        }
+        throw new Refusal(
+                "the file was replaced repeatedly while it was being opened",
+                "find the program that moves or deletes " + file,
+                null);
+    }
+
+    private Connection connect(Driver driver, boolean reopening) throws SQLException {
+        Properties properties = new Properties();
+        // Read and write, and create only at first: what was there and is gone is not to be made anew in silence.
+        properties.setProperty("open_mode", reopening ? "2" : "6");
+        properties.setProperty("shared_cache", "false");
+        properties.setProperty("busy_timeout", String.valueOf(BUSY_TIMEOUT));
+        SETTINGS.forEach((name, value) -> {
+            if (!name.contains("fullfsync")) {
+                properties.setProperty(name, value[0]);
+            }
+        });
+        String url = "jdbc:sqlite:" + file + (query.isEmpty() ? "" : "?" + query);
+        Connection connection;
+        // The driver logs, with its stacks, what it then throws. Where nobody has set that logger, once is enough.
+        Logger logger = Logger.getLogger("org.sqlite.SQLiteJDBCLoader");
+        boolean quiet = logger.getLevel() == null;
+        try {
+            if (quiet) {
+                logger.setLevel(Level.OFF);
+            }
+            connection = driver.connect(url, properties);
+        } catch (LinkageError e) {
+            throw noLibrary(e);
+        } catch (SQLException e) {
+            if (e.getErrorCode() == 0 && e.getCause() != null) {
+                throw noLibrary(e.getCause());
+            }
+            throw e;
+        } finally {
+            if (quiet) {
+                logger.setLevel(null);
+            }
+        }
+        if (connection == null) {
+            throw new SQLException("the driver did not accept the URL");
+        }
+        return connection;
+    }
+
+    private static Refusal noLibrary(Throwable cause) {
+        String folder = System.getProperty("org.sqlite.tmpdir", System.getProperty("java.io.tmpdir"));
+        return new Refusal(
+                "SQLite's native library for " + System.getProperty("os.name") + " on " + System.getProperty("os.arch")
+                        + " cannot be loaded from the folder " + folder,
+                "that folder must be writable, with some free space, and must allow execution (no noexec"
+                        + " mount); choose another with the JVM option -Dorg.sqlite.tmpdir=FOLDER",
+                cause);
+    }
+
+    private void configure(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            for (Map.Entry<String, String[]> setting : new TreeMap<>(SETTINGS).entrySet()) {
+                String name = setting.getKey();
+                statement.execute("PRAGMA " + name + " = " + setting.getValue()[0]);
+                String answer = queryOne(statement, "PRAGMA " + name, 1);
+                if (!setting.getValue()[1].equalsIgnoreCase(answer)) {
+                    throw new Refusal(
+                            "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports "
+                                    + answer,
+                            "remove that setting from the URL, and use a file on a local disk",
+                            null);
+                }
+            }
+            if (lockTable.create() || queryOne(statement, "PRAGMA table_info(" + table + ")", 1) == null) {
+                statement.execute(lockTable.ddl(DDL, table));
+            }
+            statement.execute("PRAGMA busy_timeout = 0");
+        }
+        try {
+            // Finds a table with other columns, and reads the file, so that its companions are there.
+            connection.prepareStatement(statements.texts().acquire()).close();
+            try (Statement statement = connection.createStatement()) {
+                queryOne(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
+            }
+        } catch (SQLException e) {
+            if (e.getErrorCode() == SqliteErrors.Code.ERROR) {
+                throw new Refusal(
+                        "the table " + table + " is not in format " + FORMAT + ", which this client requires ("
+                                + e.getMessage() + ")",
+                        "use the same version of Mortise in all clients of this store, or use another file",
+                        e);
+            }
+            throw e;
+        }
+    }
+
+    /** The path that SQLite uses, of which it makes the names of the companions: absolute, without symbolic links. */
+    private static Path realPath(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            String path = queryOne(statement, "PRAGMA database_list", 3);
+            if (path == null || path.isEmpty()) {
+                throw new Refusal(
+                        "the database is not in a file", "use a database file: locks are shared through it", null);
+            }
+            return Path.of(path);
+        }
+    }
+
+    private static @Nullable String queryOne(Statement statement, String sql, int column) throws SQLException {
+        try (ResultSet rows = statement.executeQuery(sql)) {
+            return rows.next() ? rows.getString(column) : null;
+        }
+    }
+}

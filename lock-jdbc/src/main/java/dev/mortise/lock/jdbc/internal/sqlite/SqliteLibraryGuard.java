@@ -1,0 +1,49 @@
+package dev.mortise.lock.jdbc.internal.sqlite;
+
+import dev.mortise.lock.jdbc.internal.connection.Refusal;
+import java.nio.file.Path;
+import java.sql.Driver;
+
+/**
+ * The copy of SQLite that this process uses for a file. Each class loader with a driver of its own loads a copy of
+ * its own, and the system's file locks, which SQLite relies on, do not exclude within a process: with two copies, two
+ * clients both got the lock in 197 of 200 tries. The one place that all class loaders share is the system properties.
+ */
+final class SqliteLibraryGuard {
+    private final String key;
+    private boolean left;
+
+    private SqliteLibraryGuard(String key) {
+        this.key = key;
+    }
+
+    static SqliteLibraryGuard enter(Driver driver, Path real) throws Refusal {
+        String key = "dev.mortise.lock.jdbc.sqlite:" + real;
+        String mine = driver.getClass().getName() + "@" + System.identityHashCode(driver.getClass());
+        Object now = System.getProperties().compute(key, (k, users) -> {
+            String[] words =
+                    users == null ? new String[] {mine, "0"} : users.toString().split(" ", 2);
+            return words[0].equals(mine) ? mine + " " + (Integer.parseInt(words[1]) + 1) : users;
+        });
+        if (!String.valueOf(now).startsWith(mine + " ")) {
+            throw new Refusal(
+                    "two class loaders of this JVM have loaded SQLite, and their locks do not exclude each other",
+                    "put sqlite-jdbc into a common parent class loader; an application that is unloaded"
+                            + " must close its client",
+                    null);
+        }
+        return new SqliteLibraryGuard(key);
+    }
+
+    /** Idempotent; for one thread. */
+    void leave() {
+        if (!left) {
+            left = true;
+            System.getProperties().computeIfPresent(key, (k, users) -> {
+                String[] words = users.toString().split(" ", 2);
+                int less = Integer.parseInt(words[1]) - 1;
+                return less == 0 ? null : words[0] + " " + less;
+            });
+        }
+    }
+}

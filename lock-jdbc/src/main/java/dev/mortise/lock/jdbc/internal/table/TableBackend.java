@@ -1,0 +1,170 @@
+package dev.mortise.lock.jdbc.internal.table;
+
+import dev.mortise.lock.internal.ServerVersions;
+import dev.mortise.lock.jdbc.internal.connection.SessionSource;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.Row;
+import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.Holder;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.UUID;
+
+/**
+ * The strategy {@code table}: a claim is a row with an owner and an end by the database's clock.
+ *
+ * <p>Every step is one statement in auto-commit that judges the row and changes it, so that nothing can come in between,
+ * a lost answer can be asked for again, and no transaction of anybody else has a part in it. An answer counts once the
+ * statement has been read to its end, which is when it has committed.
+ */
+public final class TableBackend implements LockBackend, ServerVersions {
+
+    private final Dialect dialect;
+    private final TableConnections connections;
+    private final TableAcquisition acquisition;
+    private final TableRenewalBatch renewal;
+    private final Duration callTimeout;
+
+    public TableBackend(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
+        this.dialect = dialect;
+        callTimeout = context.callTimeout();
+        connections = new TableConnections(dialect, context, source, sessions);
+        acquisition = new TableAcquisition(dialect, connections);
+        renewal = new TableRenewalBatch(dialect, connections);
+    }
+
+    /** Connects at once, so that what is wrong with the database is found out here. */
+    public static TableBackend open(Dialect dialect, BackendContext context) {
+        return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout()), dialect.sessions())
+                .connect();
+    }
+
+    /** Closes this if the database cannot be used. */
+    public TableBackend connect() {
+        try {
+            connections.open();
+            if (dialect instanceof ServerDialect) {
+                probeStatements();
+            }
+            return this;
+        } catch (RuntimeException e) {
+            close();
+            throw e;
+        }
+    }
+
+    /**
+     * Sends each kind of statement for a claim that does not exist, which writes nothing. A driver option, server mode or
+     * proxy that breaks one is then reported at connect, and not as a lost lease.
+     */
+    private void probeStatements() {
+        String name = "mortise-probe \"'\\";
+        Claim claim = Claim.of(name, "probe~" + UUID.randomUUID(), guarantees().shortestLease());
+        Grant grant = claim.granted(claim.lease(), 1, 0);
+        Renewal unusedRenewal = renew(List.of(grant));
+        // This also reads the row.
+        Optional<Grant> unusedHeir = adopt(grant, claim);
+        boolean unusedRelease = release(claim);
+        OptionalLong unusedMark = advance(claim, -1, 1);
+        Map<String, Holder> unusedHolders = holders(name, 1);
+    }
+
+    /** Returns how many rows it deleted. */
+    public long prune(Duration unusedFor) {
+        return dialect.statements().texts().pruning().run(connections, unusedFor);
+    }
+
+    /** For tests: how many names are remembered as held. */
+    public int remembered() {
+        return acquisition.remembered();
+    }
+
+    @Override
+    public Set<String> serverVersions() {
+        return connections.uninterrupted(
+                "read the server version", Effect.NONE, (db, since) -> Set.of(db.serverVersion()));
+    }
+
+    @Override
+    public Guarantees guarantees() {
+        return dialect.guarantees();
+    }
+
+    @Override
+    public String toString() {
+        return dialect.store();
+    }
+
+    @Override
+    public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+        return acquisition.acquire(claim, patience);
+    }
+
+    @Override
+    public Optional<Grant> adopt(Grant held, Claim heir) {
+        return acquisition.adopt(held, heir);
+    }
+
+    @Override
+    public Renewal renew(Collection<Grant> grants) {
+        return renewal.renew(grants);
+    }
+
+    @Override
+    public boolean release(Claim claim) {
+        return release(claim, callTimeout);
+    }
+
+    public boolean release(Claim claim, Duration limit) {
+        String name = StoredLayout.encode(claim.name());
+        boolean live = connections.uninterrupted(
+                limit,
+                "release " + name,
+                Effect.WRITE,
+                (db, since) -> dialect.statements().release(db, name, claim.owner()));
+        if (live) {
+            acquisition.onReleased(name);
+        }
+        return live;
+    }
+
+    @Override
+    public Optional<Holder> holder(String name) {
+        String encoded = StoredLayout.encode(Claim.requireName(name));
+        Row row = connections
+                .uninterrupted(
+                        call -> Optional.ofNullable(connections.lookUp("read the holder of " + encoded, encoded, call)))
+                .orElse(null);
+        return row != null && row.live() ? Optional.of(row.holder()) : Optional.empty();
+    }
+
+    @Override
+    public Map<String, Holder> holders(String prefix, int limit) {
+        return dialect.statements().texts().listing().run(connections, prefix, limit);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        return dialect.statements().texts().marks().advance(dialect.store(), connections, by, from, to);
+    }
+
+    @Override
+    public void close() {
+        connections.close();
+    }
+}

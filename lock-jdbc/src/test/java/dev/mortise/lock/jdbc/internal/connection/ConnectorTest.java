@@ -1,0 +1,120 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import java.lang.reflect.Proxy;
+import java.sql.Connection;
+import java.sql.Driver;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Properties;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.Test;
+
+/** Whose connection comes when is decided here. */
+class ConnectorTest {
+    private static final long LONG = Duration.ofMinutes(1).toNanos();
+
+    /** What the server answers to one after the other who connects. */
+    private final BlockingQueue<Callable<Connection>> answers = new LinkedBlockingQueue<>();
+
+    private final List<Connection> closed = new CopyOnWriteArrayList<>();
+
+    private final Driver driver =
+            proxy(Driver.class, (self, method) -> answers.take().call());
+
+    private interface Body {
+        Object call(Object self, String method) throws Exception;
+    }
+
+    private static <T> T proxy(Class<T> type, Body body) {
+        return type.cast(Proxy.newProxyInstance(
+                type.getClassLoader(), new Class<?>[] {type}, (self, method, arguments) -> switch (method.getName()) {
+                    case "equals" -> self == arguments[0];
+                    case "hashCode" -> System.identityHashCode(self);
+                    case "toString" -> type.getSimpleName() + "@" + System.identityHashCode(self);
+                    default -> body.call(self, method.getName());
+                }));
+    }
+
+    private Connection connection() {
+        return proxy(Connection.class, (self, method) -> method.equals("close") ? closed.add((Connection) self) : null);
+    }
+
+    private Connection connect(Connector connector, long nanos) throws SQLException {
+        return connector.connect(driver, "jdbc:x", new Properties(), nanos);
+    }
+
+    /** However much too slow the server is: what one call has begun, another one has. */
+    @Test
+    void aLateConnectionServesTheNext() throws Exception {
+        Connector connector = new Connector(Duration.ofMinutes(10));
+        for (int i = 0; i < 3; i++) {
+            assertThatThrownBy(() -> connect(connector, 1_000_000))
+                    .isInstanceOf(Refusal.class)
+                    .hasMessageContaining("did not answer within 1 ms");
+        }
+        Connection first = connection();
+        Connection second = connection();
+        answers.add(() -> first);
+        // Its own one never comes.
+        assertThat(connect(connector, LONG)).isSameAs(first);
+        answers.add(() -> second);
+        assertThat(connect(connector, LONG)).isSameAs(second);
+        assertThat(closed).isEmpty();
+    }
+
+    /** An earlier call whose connection never comes does not take the one of a later call. */
+    @Test
+    void aConnectionIsItsOwnCallersFirst() throws Exception {
+        Connector connector = new Connector(Duration.ofMinutes(10));
+        CountDownLatch never = new CountDownLatch(1);
+        answers.add(() -> {
+            never.await();
+            throw new SQLException("never");
+        });
+        FutureTask<Connection> earlier = new FutureTask<>(() -> connect(connector, LONG));
+        new Thread(earlier).start();
+        await().until(answers::isEmpty);
+        Connection own = connection();
+        answers.add(() -> own);
+        assertThat(connect(connector, LONG)).isSameAs(own);
+        never.countDown();
+        assertThatThrownBy(earlier::get).hasRootCauseMessage("never");
+    }
+
+    @Test
+    void aLateConnectionThatNobodyWantsIsClosed() {
+        Connector connector = new Connector(Duration.ZERO);
+        assertThatThrownBy(() -> connect(connector, 1)).isInstanceOf(Refusal.class);
+        Connection late = connection();
+        answers.add(() -> late);
+        await().until(() -> closed.contains(late));
+    }
+
+    /** The failure of one that was begun before is not this call's. */
+    @Test
+    void aLateFailureIsNobodys() throws Exception {
+        Connector connector = new Connector(Duration.ofMinutes(10));
+        assertThatThrownBy(() -> connect(connector, 1)).isInstanceOf(Refusal.class);
+        answers.add(() -> {
+            throw new SQLException("late");
+        });
+        await().until(answers::isEmpty);
+        Connection own = connection();
+        answers.add(() -> own);
+        assertThat(connect(connector, LONG)).isSameAs(own);
+        answers.add(() -> {
+            throw new SQLException("mine");
+        });
+        assertThatThrownBy(() -> connect(connector, LONG)).hasMessage("mine");
+    }
+}
