@@ -4,7 +4,6 @@ import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.jdbc.internal.connection.ServerSession;
 import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
-import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.spi.Guarantees;
 import java.sql.Connection;
@@ -63,7 +62,7 @@ public class MariaDbDialect extends InnoDbDialect {
     }
 
     @Override
-    public LockStatements statements() {
+    public MariaDbStatements statements() {
         return mariaDbStatements();
     }
 
