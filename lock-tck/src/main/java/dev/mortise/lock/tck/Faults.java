@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.internal.process.Signals;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;

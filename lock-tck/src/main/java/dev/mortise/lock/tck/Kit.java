@@ -1,8 +1,25 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.tck.Findings.Failure;
-import dev.mortise.lock.tck.History.Finding;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.report.RunRecord;
+import dev.mortise.lock.tck.internal.rules.BasicRules;
+import dev.mortise.lock.tck.internal.rules.Clients;
+import dev.mortise.lock.tck.internal.rules.Deployment;
+import dev.mortise.lock.tck.internal.rules.FailureShrinker;
+import dev.mortise.lock.tck.internal.rules.FaultRules;
+import dev.mortise.lock.tck.internal.rules.FeatureRules;
+import dev.mortise.lock.tck.internal.rules.Findings;
+import dev.mortise.lock.tck.internal.rules.Findings.Failure;
+import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.tck.internal.rules.Progress;
+import dev.mortise.lock.tck.internal.rules.ProxyControls;
+import dev.mortise.lock.tck.internal.rules.RoutineRules;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.rules.ScenarioRunner;
+import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.EnumMap;

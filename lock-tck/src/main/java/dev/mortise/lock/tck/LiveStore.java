@@ -12,6 +12,7 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.internal.rules.ForwardingBackend;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;

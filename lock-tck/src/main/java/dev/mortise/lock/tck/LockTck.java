@@ -1,5 +1,10 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.report.Report;
+import dev.mortise.lock.tck.internal.rules.RoutineRules;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.rules.Settings;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

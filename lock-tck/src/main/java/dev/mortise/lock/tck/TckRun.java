@@ -2,6 +2,15 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.report.Report;
+import dev.mortise.lock.tck.internal.report.RunRecord;
+import dev.mortise.lock.tck.internal.rules.RoutineRules;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,10 +1,15 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.ScenarioArbitraries.weighted;
+import static dev.mortise.lock.tck.internal.scenario.ScenarioArbitraries.weighted;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.VirtualTimeProperty;
-import dev.mortise.lock.tck.Step.Kind;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.ScenarioArbitraries;
+import dev.mortise.lock.tck.internal.scenario.Step;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.util.List;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.ForAll;

@@ -3,6 +3,11 @@ package dev.mortise.lock.tck;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.rules.Settings;
 import java.time.Duration;
 import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;

@@ -11,6 +11,8 @@ import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.internal.rules.ForwardingBackend;
+import dev.mortise.lock.tck.internal.rules.Trial;
 import java.math.BigDecimal;
 import java.math.MathContext;
 import java.time.Duration;

@@ -13,6 +13,9 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.process.ClientProcess;
+import dev.mortise.lock.tck.internal.process.FileResource;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -98,7 +101,7 @@ final class FileStore implements Store, Faults {
         }
 
         @Override
-        boolean isHeld(dev.mortise.lock.Lease lease) {
+        public boolean isHeld(dev.mortise.lock.Lease lease) {
             return true;
         }
     }
@@ -110,7 +113,7 @@ final class FileStore implements Store, Faults {
         }
 
         @Override
-        boolean admits(long token, long largest) {
+        public boolean admits(long token, long largest) {
             return true;
         }
     }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.tck.internal.model.Clock;
 import java.time.Duration;
 
 /** A backend that waits in the store, with a queue and a lag, keeps all rules. */

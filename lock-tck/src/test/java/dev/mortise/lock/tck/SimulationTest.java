@@ -1,15 +1,25 @@
 package dev.mortise.lock.tck;
 
-import static dev.mortise.lock.tck.ScenarioArbitraries.weighted;
+import static dev.mortise.lock.tck.internal.scenario.ScenarioArbitraries.weighted;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.VirtualTimeProperty;
 import dev.mortise.lock.World;
 import dev.mortise.lock.WrongClient;
-import dev.mortise.lock.tck.Event.Op;
-import dev.mortise.lock.tck.Event.Outcome;
-import dev.mortise.lock.tck.History.Finding;
-import dev.mortise.lock.tck.Step.Kind;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.Event.Op;
+import dev.mortise.lock.tck.internal.model.Event.Outcome;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Resource;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.ScenarioArbitraries;
+import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
+import dev.mortise.lock.tck.internal.scenario.Shrinker;
+import dev.mortise.lock.tck.internal.scenario.Step;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.EnumSet;

@@ -9,6 +9,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.internal.model.Clock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.tck.internal.model.Delays;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;

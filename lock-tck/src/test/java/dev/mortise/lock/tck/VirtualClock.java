@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.tck.internal.model.Clock;
 import java.util.Comparator;
 import java.util.PriorityQueue;
 

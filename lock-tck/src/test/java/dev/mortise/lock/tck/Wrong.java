@@ -1,5 +1,10 @@
 package dev.mortise.lock.tck;
 
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.BasicRules;
+import dev.mortise.lock.tck.internal.rules.FaultRules;
+import dev.mortise.lock.tck.internal.rules.FeatureRules;
+import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import java.util.List;
 import java.util.Set;
 

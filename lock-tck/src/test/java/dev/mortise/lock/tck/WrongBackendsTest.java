@@ -4,7 +4,23 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.tck.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.Resource;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.BasicRules;
+import dev.mortise.lock.tck.internal.rules.FaultRun;
+import dev.mortise.lock.tck.internal.rules.FeatureRules;
+import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.scenario.RawPlayer;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
+import dev.mortise.lock.tck.internal.scenario.Shrinker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -156,12 +172,12 @@ class WrongBackendsTest {
         }
 
         @Override
-        boolean admits(long token, boolean write) {
+        public boolean admits(long token, boolean write) {
             return (write ? writes : reads) || super.admits(token, write);
         }
 
         @Override
-        boolean fencesReads() {
+        public boolean fencesReads() {
             return !reads;
         }
     }

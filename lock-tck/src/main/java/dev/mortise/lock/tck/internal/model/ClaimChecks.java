@@ -1,0 +1,407 @@
+package dev.mortise.lock.tck.internal.model;
+
+import static dev.mortise.lock.tck.internal.model.CheckContext.ms;
+
+import dev.mortise.lock.tck.internal.model.ClaimState.End;
+import dev.mortise.lock.tck.internal.model.Event.Op;
+import dev.mortise.lock.tck.internal.model.Event.Outcome;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Set;
+import java.util.function.Predicate;
+
+/** Reconstructs each claim from the events in order, and checks each response against the state of its claim. */
+final class ClaimChecks {
+    private static final Set<Op> CHANGES = EnumSet.of(Op.ACQUIRE, Op.AGAIN, Op.RENEW, Op.RELEASE, Op.ADOPT);
+
+    private final CheckContext context;
+    private final ExclusionChecks exclusion;
+
+    ClaimChecks(CheckContext context, ExclusionChecks exclusion) {
+        this.context = context;
+        this.exclusion = exclusion;
+    }
+
+    void check() {
+        for (Event e : context.events) {
+            if (e.op() == Op.FAULT) {
+                continue;
+            }
+            context.tried(Rule.R0_4);
+            checkBlockedByHoldUp(e);
+            switch (e.op()) {
+                case ACQUIRE -> acquired(e);
+                case AGAIN -> acquiredAgain(e);
+                case RENEW -> renewed(e);
+                case RELEASE -> released(e);
+                case FOREIGN_RELEASE -> {
+                    context.tried(Rule.R2_1);
+                    if (e.outcome() == Outcome.DONE) {
+                        context.report(Rule.R2_1, "a release by an owner that never acquired the lock returned true");
+                    }
+                }
+                case FOREIGN_RENEW -> {
+                    context.tried(Rule.R2_2);
+                    if (e.outcome() == Outcome.DONE) {
+                        context.report(
+                                Rule.R2_2, "a renewal by an owner that never acquired the lock was reported as live");
+                    }
+                }
+                case ADOPT -> adopted(e);
+                case EVICT -> evicted(e);
+                case LOST -> {
+                    ClaimState claim = context.claims.get(e.attempt());
+                    if (claim != null) {
+                        claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
+                    }
+                }
+                default -> {}
+            }
+        }
+    }
+
+    /** What has changed the store while nothing was to get through: the hold is not one, and shows nothing. */
+    private void checkBlockedByHoldUp(Event e) {
+        if (e.outcome() != Outcome.DONE || !CHANGES.contains(e.op())) {
+            return;
+        }
+        for (Event hold : context.holdUps) {
+            if (e.invoked() >= hold.invoked()
+                    && e.returned() < hold.returned()
+                    && hold.name().equals(e.name())) {
+                context.report(
+                        Rule.R3_8,
+                        e.op() + " succeeded and returned " + ms(hold.returned() - e.returned())
+                                + " before Faults.holdUp ended, so holdUp did not block it: fix the test's Store,"
+                                + " not the backend");
+            }
+        }
+    }
+
+    private long latestEnd(Event e) {
+        return e.returned() == Long.MAX_VALUE
+                ? Long.MAX_VALUE
+                : e.returned() + context.freedWithin.applyAsLong(Math.max(0, e.lease()));
+    }
+
+    private void acquired(Event e) {
+        ClaimState claim = new ClaimState(e);
+        context.claims.put(e.attempt(), claim);
+        context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(claim);
+        switch (e.outcome()) {
+            case DONE -> grant(claim, e);
+            case REFUSED -> {
+                claim.possibleEnd = e.returned();
+                claim.end = End.REFUSED;
+            }
+            case UNKNOWN -> {
+                claim.possibleEnd = latestEnd(e);
+                claim.end = End.UNKNOWN;
+                claim.unanswered = true;
+            }
+        }
+    }
+
+    private void grant(ClaimState claim, Event e) {
+        claim.granted = true;
+        claim.answered = e.returned();
+        if (claim.unanswered) {
+            // It took effect, or does now, whatever has befallen the name meanwhile.
+            claim.end = End.LEASE;
+            claim.endedAt = Long.MAX_VALUE;
+        }
+        claim.token = e.token();
+        claim.claimStart = e.returned();
+        claim.claimEnd = e.deadline();
+        claim.firstDeadline = e.deadline();
+        claim.possibleEnd = latestEnd(e);
+        checkSince(e);
+    }
+
+    private void checkSince(Event e) {
+        if (e.late() > 0) {
+            context.tried(Rule.R3_3);
+            if (e.since() > e.returned() - e.late()) {
+                context.report(
+                        Rule.R3_3,
+                        e.op() + ": the response was delayed by " + ms(e.late()) + ", but since is only "
+                                + ms(e.returned() - e.since())
+                                + " before its arrival; read since before sending the request");
+            }
+        }
+        if (e.since() > e.returned()) {
+            context.report(Rule.R3_3, e.op() + ": since is in the future by " + ms(e.since() - e.returned()));
+        }
+    }
+
+    private void extend(ClaimState claim, Event e) {
+        claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+        if (e.returned() < claim.claimEnd) {
+            claim.claimEnd = Math.max(claim.claimEnd, e.deadline());
+            claim.renewed = true;
+        }
+        checkSince(e);
+    }
+
+    private void acquiredAgain(Event e) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null && e.outcome() == Outcome.DONE) {
+            acquired(e); // The attempt had ended, and what it asked for again is another claim.
+            return;
+        }
+        // A second token is recorded as an attempt of its own, and ends this one.
+        boolean replaced = claim != null && claim.granted && e.outcome() == Outcome.DONE && e.token() != claim.token;
+        if (claim != null && !replaced && claim.unanswered && (!claim.granted || claim.end == End.UNKNOWN)) {
+            context.tried(Rule.R1_5);
+            if (e.outcome() == Outcome.DONE) {
+                long possible = claim.possibleEnd;
+                grant(claim, e);
+                claim.possibleEnd = Math.max(possible, claim.possibleEnd);
+            } else if (e.outcome() == Outcome.UNKNOWN) {
+                claim.mayHaveRestarted(latestEnd(e));
+            }
+            return;
+        }
+        if (claim == null || !claim.granted) {
+            return;
+        }
+        boolean live = e.returned() < claim.claimEnd;
+        if (live && claim.endedAt == Long.MAX_VALUE) {
+            context.tried(Rule.R1_5);
+        }
+        if (e.outcome() == Outcome.DONE && e.token() == claim.token) {
+            extend(claim, e);
+        } else if (e.outcome() == Outcome.DONE) {
+            if (live) {
+                context.report(Rule.R1_5, claim + " repeated its acquire while live and got token " + e.token());
+            }
+            claim.endsBy(End.ENDED, e.invoked(), e.returned());
+        } else if (e.outcome() == Outcome.REFUSED) {
+            if (live) {
+                context.report(Rule.R1_5, claim + " repeated its acquire while live and was refused");
+            }
+            claim.endsBy(End.ENDED, e.invoked(), e.returned());
+        } else if (!live || claim.endedAt != Long.MAX_VALUE) {
+            claim.mayHaveRestarted(latestEnd(e));
+        } else {
+            claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+        }
+    }
+
+    private void renewed(Event e) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null || !claim.granted) {
+            return;
+        }
+        boolean live = claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
+        if (live) {
+            context.tried(Rule.R3_2, Rule.R3_7, Rule.R5_4);
+            if (e.batch() > 1) {
+                context.tried(Rule.R3_6);
+            }
+            if (exclusion.hasOlder(claim)) {
+                context.tried(Rule.R3_5);
+            }
+        }
+        checkLateRenewal(claim, e);
+        switch (e.outcome()) {
+            case DONE -> {
+                if (e.token() != claim.token) {
+                    context.report(Rule.R5_4, "the renewal of " + claim + " returned token " + e.token());
+                }
+                extend(claim, e);
+            }
+            case REFUSED -> {
+                if (live) {
+                    exclusion.reportEarlyEnd(
+                            claim,
+                            e,
+                            "a renewal was reported as ended " + ms(claim.claimEnd - e.returned())
+                                    + " before the deadline of " + claim);
+                }
+                claim.endsBy(End.ENDED, e.invoked(), e.returned());
+            }
+            case UNKNOWN -> claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+        }
+    }
+
+    /** The renewal of a claim that was over before it was sent. */
+    private void checkLateRenewal(ClaimState claim, Event e) {
+        Predicate<Event> lostRetry =
+                other -> other.op() == Op.AGAIN && other.attempt() == e.attempt() && other.outcome() == Outcome.UNKNOWN;
+        for (ClaimState later : context.byName.getOrDefault(e.name(), List.of())) {
+            if (later != claim
+                    && later.granted
+                    && later.first.op() == Op.ACQUIRE
+                    && later.first.invoked() >= claim.answered
+                    && later.first.returned() <= e.invoked()
+                    && !context.anyBetween(later.first.invoked(), e.invoked(), lostRetry)) {
+                reportLateRenewal(Rule.R2_3, claim, e, "after " + later + " was granted");
+                return;
+            }
+        }
+        if (claim.endedAt <= e.invoked()) {
+            reportLateRenewal(
+                    claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_6,
+                    claim,
+                    e,
+                    ms(e.invoked() - claim.endedAt) + " after it had ended; cause: "
+                            + claim.end.name().toLowerCase(Locale.ROOT));
+        } else if (claim.possibleEnd < e.invoked()) {
+            reportLateRenewal(
+                    Rule.R2_6, claim, e, ms(e.invoked() - claim.possibleEnd) + " after the latest expiry of its lease");
+        } else if (context.endedMeanwhile(claim, e)) {
+            context.countHeldUpRequest(claim, e);
+            if (e.outcome() == Outcome.DONE) {
+                context.report(
+                        Rule.R3_8,
+                        "a renewal of " + claim + " was reported as live " + context.describeHeldUpRequest(claim, e));
+            }
+        }
+    }
+
+    private void reportLateRenewal(Rule rule, ClaimState claim, Event e, String when) {
+        context.tried(rule);
+        if (e.outcome() == Outcome.DONE) {
+            context.report(rule, "a renewal of " + claim + " was reported as live " + when);
+        }
+    }
+
+    private void released(Event e) {
+        ClaimState claim = context.claims.get(e.attempt());
+        if (claim == null) {
+            return;
+        }
+        boolean over = claim.endedAt <= e.invoked() || claim.possibleEnd < e.invoked() || claim.end == End.REFUSED;
+        if (over) {
+            context.tried(claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
+        }
+        if (e.outcome() == Outcome.DONE && over) {
+            context.report(
+                    claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5,
+                    "a release of " + claim + " returned true, although the claim had already ended"
+                            + (claim.end == End.REFUSED ? ": its acquire was refused" : ""));
+        }
+        if (!over && context.endedMeanwhile(claim, e)) {
+            context.countHeldUpRequest(claim, e);
+            if (e.outcome() == Outcome.DONE) {
+                context.report(
+                        Rule.R3_8,
+                        "a release of " + claim + " returned true " + context.describeHeldUpRequest(claim, e));
+            }
+        }
+        boolean live = claim.granted && claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
+        if (live) {
+            context.tried(Rule.R3_2, Rule.R2_4);
+            if (e.outcome() == Outcome.REFUSED) {
+                exclusion.reportEarlyEnd(
+                        claim,
+                        e,
+                        "a release returned false " + ms(claim.claimEnd - e.returned()) + " before the deadline of "
+                                + claim);
+            }
+        }
+        if (e.outcome() == Outcome.UNKNOWN) {
+            claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
+        } else {
+            if (claim.end == End.LEASE || claim.end == End.UNKNOWN) {
+                claim.endsBy(End.RELEASED, e.invoked(), e.returned());
+            } else {
+                claim.possibleEnd = Math.min(claim.possibleEnd, e.returned());
+            }
+        }
+    }
+
+    private void evicted(Event e) {
+        for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+            if (claim.first.returned() <= e.invoked()) {
+                if (claim.possibleEnd > e.invoked()) {
+                    claim.endsBy(End.EVICTED, e.invoked(), e.returned());
+                }
+            } else if (claim.first.invoked() <= e.returned()) {
+                claim.claimEnd = Math.min(claim.claimEnd, e.invoked()); // granted before it or after: not known
+            }
+        }
+    }
+
+    private void adopted(Event e) {
+        ClaimState former = context.claims.get(e.other());
+        ClaimState known = context.claims.get(e.attempt());
+        if (former == null) {
+            return;
+        }
+        if (known != null && known.granted) {
+            adoptedAgain(known, e);
+            return;
+        }
+        boolean live = former.endedAt == Long.MAX_VALUE && e.returned() < former.claimEnd;
+        // After a lost response, the heir may have taken over with its first request.
+        Event earliest = known != null && known.end == End.UNKNOWN ? known.first : e;
+        boolean over = former.endedAt <= earliest.invoked() || former.possibleEnd < earliest.invoked();
+        boolean endedMeanwhile = !over && context.endedMeanwhile(former, earliest);
+        ClaimState heir = known != null ? known : new ClaimState(e);
+        if (known == null) {
+            context.claims.put(e.attempt(), heir);
+            context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
+        }
+        switch (e.outcome()) {
+            case DONE -> {
+                if (former.end == End.ADOPTED && over) {
+                    context.tried(Rule.R7_3);
+                    context.report(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
+                } else if (over) {
+                    context.tried(Rule.R7_5);
+                    context.report(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
+                } else if (endedMeanwhile) {
+                    context.countHeldUpRequest(former, e);
+                    context.report(
+                            Rule.R3_8, "an heir adopted " + former + " " + context.describeHeldUpRequest(former, e));
+                } else {
+                    context.tried(Rule.R7_1);
+                    if (e.token() <= former.token) {
+                        context.report(Rule.R7_1, "the heir of " + former + " got token " + e.token());
+                    }
+                }
+                grant(heir, e);
+                former.endedAt = Long.MAX_VALUE;
+                former.endsBy(End.ADOPTED, e.invoked(), e.returned());
+            }
+            case REFUSED -> {
+                if (live) {
+                    context.tried(Rule.R7_1);
+                    context.report(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
+                } else if (over) {
+                    context.tried(former.end == End.ADOPTED ? Rule.R7_3 : Rule.R7_5);
+                } else if (endedMeanwhile) {
+                    context.countHeldUpRequest(former, e);
+                }
+                heir.end = End.REFUSED;
+                heir.possibleEnd = e.returned();
+            }
+            case UNKNOWN -> {
+                former.claimEnd = Math.min(former.claimEnd, e.invoked());
+                heir.end = End.UNKNOWN;
+                heir.possibleEnd = latestEnd(e);
+            }
+        }
+    }
+
+    private void adoptedAgain(ClaimState heir, Event e) {
+        boolean live = heir.endedAt == Long.MAX_VALUE && e.returned() < heir.claimEnd;
+        if (live) {
+            context.tried(Rule.R7_2);
+        }
+        if (e.outcome() == Outcome.DONE) {
+            if (e.token() != heir.token) {
+                context.report(Rule.R7_2, "the heir " + heir + " repeated its adopt and got token " + e.token());
+            }
+            extend(heir, e);
+        } else if (live && e.outcome() == Outcome.REFUSED) {
+            context.report(Rule.R7_2, "the heir " + heir + " repeated its adopt while live and got an empty result");
+        } else if (e.outcome() == Outcome.UNKNOWN && heir.possibleEnd >= e.invoked()) {
+            heir.possibleEnd = Math.max(heir.possibleEnd, latestEnd(e));
+        }
+    }
+}

@@ -1,0 +1,65 @@
+package dev.mortise.lock.tck.internal.model;
+
+import static dev.mortise.lock.tck.internal.model.CheckContext.ms;
+
+import dev.mortise.lock.tck.internal.model.Event.Op;
+import dev.mortise.lock.tck.internal.model.Event.Outcome;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
+
+/** Checks that the protected resource lost no update (rule 5.6). */
+final class ResourceChecks {
+    private final CheckContext context;
+
+    ResourceChecks(CheckContext context) {
+        this.context = context;
+    }
+
+    /**
+     * Every number is written once, so that what was written after what is a chain: a number from which two others were
+     * made, or which was read when another had taken its place, is an update that was lost. A write without answer was done
+     * if its number was read.
+     */
+    void check() {
+        Set<String> read = new HashSet<>();
+        for (Event e : context.events) {
+            if (e.op() == Op.READ && e.outcome() == Outcome.DONE) {
+                read.add(e.name() + " " + e.value());
+            }
+        }
+        Map<String, Event> madeOf = new HashMap<>();
+        Set<String> seen = new HashSet<>();
+        for (Event e : context.events) {
+            boolean done = e.outcome() == Outcome.DONE
+                    || (e.outcome() == Outcome.UNKNOWN && read.contains(e.name() + " " + e.value()));
+            if (e.op() == Op.WRITE && done) {
+                context.tried(Rule.R5_6);
+                Event other = madeOf.putIfAbsent(e.name() + " " + e.since(), e);
+                if (other != null && seen.add(e.name())) {
+                    context.report(
+                            Rule.R5_6,
+                            "the write with token " + e.token() + " was based on version " + e.since()
+                                    + ", as was version " + other.value() + " with token " + other.token()
+                                    + ": one of the two updates is lost");
+                }
+            }
+        }
+        for (Event e : context.events) {
+            if (e.op() == Op.READ && e.outcome() == Outcome.DONE) {
+                Event next = madeOf.get(e.name() + " " + e.value());
+                if (next != null && next.outcome() == Outcome.DONE) {
+                    context.tried(Rule.R5_6);
+                    if (next.returned() < e.invoked() && seen.add(e.name())) {
+                        context.report(
+                                Rule.R5_6,
+                                "the read with token " + e.token() + " returned version " + e.value() + ", "
+                                        + ms(e.invoked() - next.returned()) + " after version " + next.value()
+                                        + " with token " + next.token() + " had been written");
+                    }
+                }
+            }
+        }
+    }
+}

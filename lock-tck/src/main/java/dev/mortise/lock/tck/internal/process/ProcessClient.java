@@ -1,0 +1,89 @@
+package dev.mortise.lock.tck.internal.process;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** The kit's handle to a running {@link ClientProcess}: sends it commands and matches its responses. */
+final class ProcessClient {
+    private final Process process;
+    private final Path file;
+    private final Path errors;
+    private final OutputStream in;
+    private final Map<Integer, CompletableFuture<String>> asked = new ConcurrentHashMap<>();
+    private final AtomicInteger numbers = new AtomicInteger();
+    private volatile boolean stopped;
+
+    ProcessClient(Process process, Path file, Path errors) {
+        this.process = process;
+        this.file = file;
+        this.errors = errors;
+        this.in = process.getOutputStream();
+    }
+
+    CompletableFuture<String> ask(String what) throws IOException {
+        int number = numbers.incrementAndGet();
+        CompletableFuture<String> answer = new CompletableFuture<>();
+        asked.put(number, answer);
+        synchronized (in) {
+            try {
+                in.write((number + " " + what + "\n").getBytes(StandardCharsets.UTF_8));
+                in.flush();
+            } catch (IOException e) {
+                throw new IOException("a client process exited unexpectedly: " + Files.readString(errors), e);
+            }
+        }
+        return answer;
+    }
+
+    void answers(BufferedReader out) {
+        try {
+            for (String line = out.readLine(); line != null; line = out.readLine()) {
+                if (line.startsWith("ok ")) {
+                    String[] words = line.split(" ", 3);
+                    CompletableFuture<String> answer = asked.remove(Integer.parseInt(words[1]));
+                    if (answer != null) {
+                        answer.complete(words[2]);
+                    }
+                }
+            }
+        } catch (IOException e) {
+            // It was killed.
+        }
+        asked.values().forEach(answer -> answer.complete(""));
+    }
+
+    void signal(String signal) {
+        if (process.isAlive()) {
+            Signals.send(signal, process.pid());
+        }
+    }
+
+    void end() throws InterruptedException {
+        process.destroyForcibly();
+        process.waitFor();
+    }
+
+    Process process() {
+        return process;
+    }
+
+    Path file() {
+        return file;
+    }
+
+    boolean isStopped() {
+        return stopped;
+    }
+
+    void setStopped(boolean stopped) {
+        this.stopped = stopped;
+    }
+}

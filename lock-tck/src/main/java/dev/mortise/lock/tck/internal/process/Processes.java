@@ -1,0 +1,324 @@
+package dev.mortise.lock.tck.internal.process;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.tck.ProtectedResource;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Starts, replaces and ends the client processes of one lane. They are reused from one schedule to the next. Used by
+ * one thread.
+ */
+public final class Processes implements AutoCloseable {
+
+    private final Store store;
+    private final String names;
+    private final Duration lease;
+    private final Duration longest;
+    private final Class<?> program;
+    private final Path folder;
+    private final AtomicInteger attempts = new AtomicInteger();
+    private final AtomicInteger files = new AtomicInteger();
+    private final @Nullable ProcessClient[] members = new ProcessClient[Scenario.CLIENTS];
+    private @Nullable CompletableFuture<ProcessClient> spare;
+    private CompletableFuture<Void> archiving = CompletableFuture.completedFuture(null);
+
+    /** All that were started; one that is stopped would not see that the one who goes on with it has ended. */
+    private final Set<Process> started = ConcurrentHashMap.newKeySet();
+
+    private final Thread hook = new Thread(() -> started.forEach(Process::destroyForcibly), "lock-tck-end");
+
+    /** The clocks of this machine's processes cannot be compared. */
+    public static final class NoCommonClock extends IOException {
+        private static final long serialVersionUID = 1;
+    }
+
+    /**
+     * Starts no process yet.
+     *
+     * @param prefix of all names
+     * @param longest how long what must happen may take
+     * @param program {@link ClientProcess}, or one that is wrong
+     */
+    Processes(Store store, String prefix, Duration lease, Duration longest, Class<?> program) throws IOException {
+        this.names = prefix;
+        this.store = store;
+        this.lease = lease;
+        this.longest = longest;
+        this.program = program;
+        this.folder = Files.createTempDirectory("lock-tck");
+        Runtime.getRuntime().addShutdownHook(hook);
+    }
+
+    Duration lease() {
+        return lease;
+    }
+
+    Duration longest() {
+        return longest;
+    }
+
+    /** A prefix for the lock names of one schedule. */
+    String newPrefix() {
+        return names + UUID.randomUUID().toString().substring(0, 8) + "-";
+    }
+
+    /** Returns the first of {@code count} unused attempt numbers. */
+    int reserveAttempts(int count) {
+        return attempts.getAndAdd(count) + 1;
+    }
+
+    /**
+     * Starts each client process that is not running.
+     *
+     * @throws LockStoreException if a client could not begin
+     */
+    void startAll() throws IOException, InterruptedException {
+        List<CompletableFuture<ProcessClient>> starting = new ArrayList<>();
+        for (int i = 0; i < members.length; i++) {
+            ProcessClient member = members[i];
+            starting.add(
+                    member != null && member.process().isAlive()
+                            ? CompletableFuture.completedFuture(member)
+                            : startInBackground());
+        }
+        for (int i = 0; i < members.length; i++) {
+            members[i] = await(starting.get(i));
+        }
+    }
+
+    /** Starts a process to replace one that will be killed. */
+    void prepareSpare(boolean waitForIt) throws IOException, InterruptedException {
+        if (spare == null) {
+            spare = startInBackground();
+        }
+        if (waitForIt) {
+            await(spare);
+        }
+    }
+
+    /** Replaces a killed client. */
+    ProcessClient replace(int client) throws IOException, InterruptedException {
+        started.remove(member(client).process());
+        ProcessClient next = await(spare != null ? spare : startInBackground());
+        members[client] = next;
+        spare = startInBackground();
+        return next;
+    }
+
+    private CompletableFuture<ProcessClient> startInBackground() {
+        CompletableFuture<ProcessClient> ready = new CompletableFuture<>();
+        inBackground(() -> {
+            try {
+                ClassArchive.ONE.make(this::makeArchive);
+                ready.complete(start(ClassArchive.ONE.clientOptions()));
+            } catch (Throwable e) {
+                ready.completeExceptionally(e);
+            }
+        });
+        return ready;
+    }
+
+    /** Does what can be done before the first process starts, and does not wait for it. */
+    void prepare() {
+        CompletableFuture<Void> done = new CompletableFuture<>();
+        archiving = done;
+        inBackground(() -> {
+            ClassArchive.ONE.make(this::makeArchive);
+            done.complete(null);
+        });
+    }
+
+    private static void inBackground(Runnable task) {
+        Threads.start("lock-tck-start", task);
+    }
+
+    private int makeArchive(List<String> options) throws IOException, InterruptedException {
+        ProcessClient maker = startOnce(options);
+        maker.process().getOutputStream().close();
+        return maker.process().waitFor();
+    }
+
+    private static ProcessClient await(CompletableFuture<ProcessClient> starting)
+            throws IOException, InterruptedException {
+        try {
+            return starting.get();
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof IOException failed) {
+                throw failed;
+            }
+            if (e.getCause() instanceof LockStoreException refused) {
+                throw refused;
+            }
+            throw new IOException("a client process could not be started", e.getCause());
+        }
+    }
+
+    /** Begins again where the store was too slow for a cold JVM on a busy machine; it lets the kit's own clients in. */
+    private ProcessClient start(List<String> classes) throws IOException {
+        for (int tries = 1; ; tries++) {
+            try {
+                return startOnce(classes);
+            } catch (LockStoreException e) {
+                if (tries == 3) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    private ProcessClient startOnce(List<String> classes) throws IOException {
+        int number = files.incrementAndGet();
+        Path file = folder.resolve("client-" + number);
+        Path errors = folder.resolve("errors-" + number);
+        List<String> command = new ArrayList<>(List.of(
+                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                "-XX:TieredStopAtLevel=1",
+                "-XX:+UseSerialGC",
+                "-Xshare:auto",
+                "-Xmx256m",
+                // Its output is the client's, and one that is killed would leave its file.
+                "-XX:+DisplayVMOutputToStderr",
+                "-XX:-UsePerfData"));
+        // A driver unpacks its native library there, and leaves it behind when it is killed.
+        command.add("-Djava.io.tmpdir=" + folder);
+        System.getProperties().stringPropertyNames().stream()
+                .filter(property -> property.startsWith("org.sqlite."))
+                .forEach(property -> command.add("-D" + property + "=" + System.getProperty(property)));
+        if (Runtime.version().feature() >= 22) {
+            // A driver that loads a native library would be warned of.
+            command.add("--enable-native-access=ALL-UNNAMED");
+        }
+        command.addAll(classes);
+        command.addAll(List.of(
+                program.getName(),
+                names,
+                String.valueOf(lease.toMillis()),
+                file.toString(),
+                store.resource().map(r -> r.type().getName()).orElse(""),
+                store.resource().map(ProtectedResource.Reference::argument).orElse(""),
+                String.valueOf(longest.multipliedBy(3).toMillis())));
+        ProcessBuilder builder = new ProcessBuilder(command).redirectError(errors.toFile());
+        builder.environment().remove("JAVA_TOOL_OPTIONS");
+        long before = System.nanoTime();
+        Process process = builder.start();
+        started.add(process);
+        ProcessClient member = new ProcessClient(process, file, errors);
+        StringBuilder where = new StringBuilder(line(store.uri().orElseThrow()));
+        store.options().forEach((option, value) -> where.append(line(option + "=" + value)));
+        try {
+            member.process()
+                    .getOutputStream()
+                    .write(where.append('\n').toString().getBytes(StandardCharsets.UTF_8));
+            member.process().getOutputStream().flush();
+        } catch (IOException e) {
+            // It has ended at once, which is told below.
+        }
+        BufferedReader out =
+                new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
+        StringBuilder said = new StringBuilder();
+        String line = out.readLine();
+        while (line != null && !line.startsWith("ready ") && !line.startsWith("unavailable ")) {
+            // Of the JVM, in spite of what it was told.
+            said.append(line).append('\n');
+            line = out.readLine();
+        }
+        if (line == null) {
+            throw new IOException(
+                    "a client process exited at startup " + ended(process) + ": " + said + Files.readString(errors));
+        }
+        if (line.startsWith("unavailable ")) {
+            process.destroyForcibly();
+            String[] words = line.split(" ", 3);
+            throw new LockStoreException(
+                    text(words[1]),
+                    "a client process could not connect: " + text(words[2]),
+                    "allow connections from four client processes in addition to the kit's own clients",
+                    false,
+                    null);
+        }
+        long itsClock = Long.parseLong(line.substring("ready ".length()));
+        if (itsClock < before || itsClock > System.nanoTime()) {
+            process.destroyForcibly();
+            throw new NoCommonClock();
+        }
+        Threads.start("lock-tck-answers", () -> member.answers(out));
+        return member;
+    }
+
+    private static String ended(Process process) {
+        try {
+            return "with status " + process.waitFor();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return "with an unknown status";
+        }
+    }
+
+    private static String text(String base64) {
+        return new String(Base64.getDecoder().decode(base64), StandardCharsets.UTF_8);
+    }
+
+    private static String line(String text) {
+        return Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8)) + "\n";
+    }
+
+    ProcessClient member(int client) {
+        ProcessClient member = members[client];
+        if (member == null) {
+            throw new IllegalStateException("client " + client + " has no process");
+        }
+        return member;
+    }
+
+    @Override
+    public void close() throws IOException, InterruptedException {
+        CompletableFuture<ProcessClient> last = spare;
+        if (last != null) {
+            // So that none is started after this.
+            last.exceptionally(e -> null).join();
+        }
+        boolean more;
+        do {
+            more = !archiving.isDone();
+            for (Process process : started) {
+                process.destroyForcibly();
+                process.waitFor();
+            }
+            if (more) {
+                TimeUnit.MILLISECONDS.sleep(10);
+            }
+        } while (more);
+        Runtime.getRuntime().removeShutdownHook(hook);
+        deleteAll(folder);
+    }
+
+    static void deleteAll(Path folder) throws IOException {
+        try (Stream<Path> all = Files.walk(folder)) {
+            for (Path each : all.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(each);
+            }
+        }
+    }
+}

@@ -1,0 +1,369 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import static dev.mortise.lock.tck.internal.rules.FaultLocks.LOAD;
+import static dev.mortise.lock.tck.internal.rules.FaultLocks.STREAM;
+import static dev.mortise.lock.tck.internal.rules.FaultLocks.UNDONE;
+import static dev.mortise.lock.tck.internal.rules.FaultLocks.WARM_UP;
+
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.Event.Op;
+import dev.mortise.lock.tck.internal.model.Event.Outcome;
+import dev.mortise.lock.tck.internal.model.FaultTable;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Chapter 6: what befalls the store. Each fault that can be caused is begun and ended once, with claims in every state, and
+ * what is seen then is judged by all rules at a time: by those of the declared events it must hold, and by the others it
+ * must be seen broken.
+ */
+public final class FaultRules {
+    /** So often is an event caused that is to be seen breaking what is not declared. */
+    private static final int TRIES = 3;
+
+    /** Of these a store or a client needs no help. */
+    private static final Set<StoreEvent> CAUSED_BY_THE_KIT =
+            EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
+
+    private static final String BACKGROUND_LOCKS = ".*-(" + LOAD + "|" + WARM_UP + "|" + STREAM + "\\d+)";
+
+    private final Map<Rule, Found> found = new EnumMap<>(Rule.class);
+    private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
+
+    /** Declared events that cannot be caused on this store, with the reason. */
+    private final Map<StoreEvent, String> notTested = new EnumMap<>(StoreEvent.class);
+
+    private final Store store;
+    private final Settings settings;
+    private final Guarantees guarantees;
+    private final Findings findings;
+    private final Progress progress;
+
+    public FaultRules(Store store, Settings settings, Guarantees guarantees, Findings findings, Progress progress) {
+        this.store = store;
+        this.settings = settings;
+        this.guarantees = guarantees;
+        this.findings = findings;
+        this.progress = progress;
+    }
+
+    /** The first finding of a rule; what was done, and what happened to the locks that it is about. */
+    public record Found(String origin, Finding finding, History history) {}
+
+    public static boolean has(Rule rule) {
+        return rule.number().startsWith("6.") || rule == Rule.R7_10 || rule == Rule.R9_6;
+    }
+
+    /** For {@link Checker}: whether a fault, by its name in histories, may make the store forget or know again. */
+    static Predicate<String> forgets(Guarantees g) {
+        return name -> {
+            for (Fault fault : Fault.values()) {
+                if (FaultRun.name(fault).equals(name)) {
+                    return !g.exclusionSurvives().contains(fault.event());
+                }
+            }
+            return false;
+        };
+    }
+
+    public @Nullable Found found(Rule rule) {
+        return found.get(rule);
+    }
+
+    public int tries(Rule rule) {
+        return tries.getOrDefault(rule, 0);
+    }
+
+    /** Why a rule was not put to the test. */
+    public String skipReason(Rule rule) {
+        if (!settings.alone()) {
+            return "faults are not injected into a shared store; not tested: " + notTested.keySet();
+        }
+        if (rule == Rule.R7_10) {
+            return "this test setup cannot inject " + Fault.REQUESTS_LATE;
+        }
+        if (rule == Rule.R9_6) {
+            return "no advance was confirmed";
+        }
+        return rule == Rule.R6_6
+                ? "this test setup cannot cause any undeclared event"
+                : "this test setup cannot inject any of the declared faults";
+    }
+
+    private Set<StoreEvent> declared() {
+        Set<StoreEvent> declared = EnumSet.noneOf(StoreEvent.class);
+        declared.addAll(guarantees.exclusionSurvives());
+        declared.addAll(guarantees.tokensSurvive());
+        declared.removeAll(CAUSED_BY_THE_KIT);
+        return declared;
+    }
+
+    /** Causes everything that can be caused. */
+    public void run() throws Exception {
+        if (!settings.alone()) {
+            declared().forEach(event -> notTested.put(event, "the store is shared with other users"));
+            return;
+        }
+        Set<Fault> possible = EnumSet.noneOf(Fault.class);
+        store.faults().ifPresent(faults -> {
+            possible.addAll(faults.possible());
+            notTested.putAll(faults.impossible());
+        });
+        Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
+        possible.forEach(fault -> events.add(fault.event()));
+        declarations(events);
+        play(null);
+        for (Fault fault : possible) {
+            play(fault);
+        }
+        for (StoreEvent event : events) {
+            List<Fault> faults =
+                    possible.stream().filter(f -> f.event() == event).toList();
+            boolean seldom = store.faults().orElseThrow().seldom().contains(event);
+            for (int again = 1; again < TRIES && !seldom && !isShown(event); again++) {
+                for (Fault fault : faults) {
+                    if (!isShown(event)) {
+                        play(fault);
+                    }
+                }
+            }
+            if (seldom && !isShown(event)) {
+                notTested.put(event, "injected, but its occasional damage was not observed");
+            } else {
+                unsafe(event, faults);
+            }
+        }
+    }
+
+    // ------------------------------------------------------------------------------------- declared, caused, shown
+
+    private void declarations(Set<StoreEvent> events) {
+        for (StoreEvent event : notTested.keySet()) {
+            if (events.contains(event)) {
+                missing(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
+            }
+        }
+        tries.merge(Rule.R6_1, CAUSED_BY_THE_KIT.size(), Integer::sum);
+        for (StoreEvent event : declared()) {
+            tries.merge(Rule.R6_1, 1, Integer::sum);
+            if (!events.contains(event) && !notTested.containsKey(event)) {
+                List<Fault> own = new ArrayList<>(EnumSet.allOf(Fault.class));
+                own.removeIf(fault -> fault.event() != event);
+                missing(event + " is declared, but this test setup cannot inject any of its faults: "
+                        + (store.faults().isEmpty()
+                                ? "Store.faults() is empty"
+                                : "Faults.possible() has none of " + own)
+                        + "; add one of " + own
+                        + " to Faults.possible() and implement it in Faults.begin(), or do not declare " + event);
+            }
+        }
+    }
+
+    private void missing(String what) {
+        found.putIfAbsent(Rule.R6_1, new Found("the declaration", new Finding(Rule.R6_1, what), new History()));
+    }
+
+    private boolean isShown(StoreEvent event) {
+        boolean exclusion = guarantees.exclusionSurvives().contains(event);
+        boolean tokens = guarantees.tokensSurvive().contains(event);
+        for (Findings.Shown each : findings.shown()) {
+            if (each.fault().event() == event) {
+                exclusion |= each.exclusion();
+                tokens |= each.tokens();
+            }
+        }
+        return exclusion && tokens;
+    }
+
+    private void unsafe(StoreEvent event, List<Fault> faults) {
+        boolean exclusion = guarantees.exclusionSurvives().contains(event);
+        boolean tokens = guarantees.tokensSurvive().contains(event);
+        if (exclusion && tokens) {
+            return;
+        }
+        tries.merge(Rule.R6_6, 1, Integer::sum);
+        if (isShown(event)) {
+            return;
+        }
+        Predicate<Findings.Shown> own = s -> s.fault().event() == event;
+        List<String> held = new ArrayList<>();
+        if (!exclusion && findings.shown().stream().noneMatch(own.and(Findings.Shown::exclusion))) {
+            held.add("exclusionSurvives");
+        }
+        if (!tokens && findings.shown().stream().noneMatch(own.and(Findings.Shown::tokens))) {
+            held.add("tokensSurvive");
+        }
+        found.putIfAbsent(
+                Rule.R6_6,
+                new Found(
+                        faults.toString(),
+                        new Finding(
+                                Rule.R6_6,
+                                event + " is not in " + String.join(" and ", held) + ", but " + faults
+                                        + " did not break " + (held.size() == 1 ? "it" : "either") + " in " + TRIES
+                                        + " tries: declare the event, or check that the fault destroys what it should"),
+                        new History()));
+    }
+
+    // --------------------------------------------------------------------------------------------------- the faults
+
+    private void play(@Nullable Fault fault) throws Exception {
+        String name = FaultRun.name(fault);
+        progress.print("  " + name);
+        if (fault != null) {
+            findings.addFault(fault);
+        }
+        String prefix = settings.prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
+        History history = playWithMarks(fault, prefix);
+        Set<StoreEvent> occurred = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
+        List<Event> events = history.events();
+        for (Finding finding : history.seen()) {
+            // The stream and the load would hide what it is about.
+            String about = finding.name();
+            take(
+                    name,
+                    finding,
+                    part(
+                            events,
+                            e -> about.isEmpty()
+                                    ? !e.name().matches(BACKGROUND_LOCKS)
+                                    : e.name().equals(about)));
+        }
+        boolean exclusion = false;
+        boolean tokens = false;
+        for (String lock : names(events)) {
+            History part = part(events, e -> e.name().equals(lock));
+            Verdict verdict = Checker.check(
+                    part,
+                    lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
+                    guarantees.quarantines(),
+                    forgets(guarantees),
+                    FaultRun.grace(settings.delays()));
+            count(verdict, occurred);
+            for (Finding finding : verdict.findings()) {
+                Rule rule = FaultTable.underOneFault(finding.rule(), occurred, guarantees);
+                if (rule != null) {
+                    boolean late =
+                            rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-" + UNDONE + "\\d");
+                    take(name, new Finding(late ? Rule.R7_10 : rule, finding.what()), part);
+                }
+            }
+            if (fault != null) {
+                boolean two = !exclusion && isBroken(verdict, occurred, Rule.R1_1);
+                boolean smaller = !tokens && isBroken(verdict, occurred, Rule.R5_1, Rule.R5_2);
+                if (two || smaller) {
+                    show(fault, part, verdict, two, smaller);
+                }
+                exclusion |= two;
+                tokens |= smaller;
+            }
+        }
+        tries.merge(Rule.R6_4, 1, Integer::sum);
+        if (fault == Fault.REQUESTS_LATE) {
+            tries.merge(Rule.R7_10, 1, Integer::sum);
+        }
+        if (fault != null) {
+            tries.merge(Rule.R6_8, 1, Integer::sum);
+            tries.merge(Rule.R6_5, 1, Integer::sum);
+        }
+    }
+
+    private History playWithMarks(@Nullable Fault fault, String prefix) throws Exception {
+        FaultRun run = new FaultRun(store, guarantees, settings.delays(), fault, prefix);
+        if (!settings.asked().contains(Rule.R9_6) || !MarkWatch.applies(guarantees, fault)) {
+            return run.play();
+        }
+        try (MarkWatch marks = new MarkWatch(store, guarantees, settings.delays(), prefix)) {
+            marks.start();
+            History history = run.play();
+            String seen = marks.verify();
+            tries.merge(Rule.R9_6, marks.tries(), Integer::sum);
+            if (seen != null) {
+                String name = FaultRun.name(fault);
+                take(name, new Finding(Rule.R9_6, name + ": " + seen), new History());
+            }
+            return history;
+        }
+    }
+
+    private void count(Verdict verdict, Set<StoreEvent> occurred) {
+        for (Rule rule : List.of(Rule.R1_1, Rule.R5_2, Rule.R5_6)) {
+            Rule means = FaultTable.underOneFault(rule, occurred, guarantees);
+            int many = verdict.tries().getOrDefault(rule, 0);
+            if (means != null && many > 0) {
+                tries.merge(means, many, Integer::sum);
+            }
+        }
+    }
+
+    private void take(String origin, Finding finding, History history) {
+        found.putIfAbsent(finding.rule(), new Found(origin, finding, history));
+    }
+
+    private boolean isBroken(Verdict verdict, Set<StoreEvent> occurred, Rule... rules) {
+        for (Rule rule : rules) {
+            if (verdict.breaks(rule) && FaultTable.underOneFault(rule, occurred, guarantees) == null) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void show(Fault fault, History history, Verdict verdict, boolean exclusion, boolean tokens) {
+        StringBuilder what = new StringBuilder();
+        for (Finding finding : verdict.findings()) {
+            boolean about = (exclusion && finding.rule() == Rule.R1_1)
+                    || (tokens && (finding.rule() == Rule.R5_1 || finding.rule() == Rule.R5_2));
+            if (about && what.indexOf(finding.what()) < 0) {
+                what.append(what.length() == 0 ? "" : "; ").append(finding.what());
+            }
+        }
+        boolean lost = verdict.breaks(Rule.R5_6);
+        boolean refused = history.events().stream().anyMatch(e -> e.op() == Op.WRITE && e.outcome() == Outcome.REFUSED);
+        what.append(
+                lost
+                        ? "; an update was lost"
+                        : refused
+                                ? "; the resource rejected the write with the older token, and no update was lost"
+                                : "");
+        findings.addShown(new Findings.Shown(fault, what.toString(), exclusion, tokens, history));
+    }
+
+    private static Set<String> names(List<Event> events) {
+        Set<String> names = new LinkedHashSet<>();
+        for (Event event : events) {
+            if (event.client() >= 0) {
+                names.add(event.name());
+            }
+        }
+        return names;
+    }
+
+    private static History part(List<Event> events, Predicate<Event> which) {
+        History part = new History();
+        for (Event event : events) {
+            if (event.op() == Op.FAULT || which.test(event)) {
+                part.add(event);
+            }
+        }
+        return part;
+    }
+}

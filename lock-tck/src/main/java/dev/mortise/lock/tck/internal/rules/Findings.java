@@ -1,0 +1,192 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.Event.Op;
+import dev.mortise.lock.tck.internal.model.Event.Outcome;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a run has observed: how often each rule was exercised, its first failure, and the faults injected. Scenario
+ * threads may add to it concurrently; it is read between phases.
+ */
+public final class Findings {
+    private final Map<Rule, Failure> failures = new EnumMap<>(Rule.class);
+    private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
+    private final Set<Rule> printed = EnumSet.noneOf(Rule.class);
+    private final Map<Op, Map<Outcome, Integer>> answers = new EnumMap<>(Op.class);
+    private final Map<Op, String> unanswered = new EnumMap<>(Op.class);
+    private final Set<String> processNames = new LinkedHashSet<>();
+    private String processes = "not started";
+    private int playedScenarios;
+    private int generatedScenarios;
+    private int playedSchedules;
+    private int generatedSchedules;
+    private long killedClients;
+
+    /** How often each fault was begun, in tests of one rule and in scenarios. */
+    private final Map<Fault, Integer> caused = new EnumMap<>(Fault.class);
+
+    /** Harm observed under events that the backend does not declare to survive. */
+    private final List<Shown> shown = new ArrayList<>();
+
+    /** The first finding of a rule. */
+    public record Failure(Scenario scenario, Duration lease, Finding finding, History history, boolean byProcesses) {
+        public Failure(Scenario scenario, Duration lease, Finding finding, History history) {
+            this(scenario, lease, finding, history, false);
+        }
+    }
+
+    /**
+     * An event that the backend does not declare to survive, caused and seen to break it.
+     *
+     * @param what in a sentence, with the token check that made it harmless or did not
+     * @param exclusion whether two held it at a time
+     * @param tokens whether a token came twice, or a smaller one after a larger
+     */
+    public record Shown(Fault fault, String what, boolean exclusion, boolean tokens, History history) {}
+
+    synchronized void addScenario(Scenario scenario, Duration lease, History history, Verdict verdict) {
+        playedScenarios++;
+        generatedScenarios += scenario.isGenerated() ? 1 : 0;
+        note(scenario, lease, history, verdict, false);
+    }
+
+    synchronized void addSchedule(Scenario scenario, Duration lease, History history, Verdict verdict) {
+        playedSchedules++;
+        generatedSchedules += scenario.isGenerated() ? 1 : 0;
+        for (Event event : history.events()) {
+            if (event.op() == Op.KILL) {
+                killedClients++;
+            } else if (event.op() == Op.ACQUIRE) {
+                addProcessName(event.name());
+            }
+        }
+        note(scenario, lease, history, verdict, true);
+    }
+
+    private synchronized void note(
+            Scenario scenario, Duration lease, History history, Verdict verdict, boolean byProcesses) {
+        verdict.tries().forEach((rule, many) -> tries.merge(rule, many, Integer::sum));
+        // A stopped client, or a faulty store, may miss its timeouts.
+        if (!byProcesses) {
+            for (Event e : history.events()) {
+                answers.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
+                        .merge(e.outcome(), 1, Integer::sum);
+            }
+            unanswered.putAll(history.unanswered());
+        }
+        for (Finding finding : verdict.findings()) {
+            failures.putIfAbsent(finding.rule(), new Failure(scenario, lease, finding, history, byProcesses));
+        }
+    }
+
+    /** Records a name that a killed client process may still hold. */
+    synchronized void addProcessName(String name) {
+        processNames.add(name);
+    }
+
+    void describeProcesses(String summary) {
+        processes = summary;
+    }
+
+    public void addFault(Fault fault) {
+        caused.merge(fault, 1, Integer::sum);
+    }
+
+    public void addShown(Shown harm) {
+        shown.add(harm);
+    }
+
+    public synchronized int tries(Rule rule) {
+        return tries.getOrDefault(rule, 0);
+    }
+
+    public synchronized @Nullable Failure failure(Rule rule) {
+        return failures.get(rule);
+    }
+
+    synchronized List<String> brokenRules() {
+        return failures.keySet().stream().map(Rule::number).toList();
+    }
+
+    public synchronized boolean holdsUp() {
+        return answers.containsKey(Op.HOLD_UP);
+    }
+
+    /** Describes an operation for which more than a fifth of the calls got no response; null if there is none. */
+    public synchronized @Nullable String describeMissingResponses() {
+        for (Map.Entry<Op, Map<Outcome, Integer>> each : answers.entrySet()) {
+            Map<Outcome, Integer> many = each.getValue();
+            int unknown = many.getOrDefault(Outcome.UNKNOWN, 0);
+            int all = many.values().stream().mapToInt(n -> n).sum();
+            boolean neverNo = each.getKey() == Op.ACQUIRE && many.getOrDefault(Outcome.REFUSED, 0) == 0;
+            if (unknown >= 8 && (unknown * 5 > all || neverNo)) {
+                return unknown + " of " + all + " calls (" + each.getKey() + ") got no response; last error: "
+                        + unanswered.get(each.getKey());
+            }
+        }
+        return null;
+    }
+
+    /** Prints the failures found since the last call, for long runs. */
+    synchronized void printNewFailures(Progress progress) {
+        failures.forEach((rule, failure) -> {
+            if (printed.add(rule)) {
+                progress.print("rule " + rule.number() + ", "
+                        + failure.scenario().origin() + ": " + failure.finding().what() + " ["
+                        + failure.scenario().text() + "]");
+            }
+        });
+    }
+
+    public int playedScenarios() {
+        return playedScenarios;
+    }
+
+    public int generatedScenarios() {
+        return generatedScenarios;
+    }
+
+    public int playedSchedules() {
+        return playedSchedules;
+    }
+
+    public int generatedSchedules() {
+        return generatedSchedules;
+    }
+
+    public long killedClients() {
+        return killedClients;
+    }
+
+    public String processes() {
+        return processes;
+    }
+
+    public Set<String> processNames() {
+        return Collections.unmodifiableSet(processNames);
+    }
+
+    public Map<Fault, Integer> caused() {
+        return Collections.unmodifiableMap(caused);
+    }
+
+    public List<Shown> shown() {
+        return List.copyOf(shown);
+    }
+}

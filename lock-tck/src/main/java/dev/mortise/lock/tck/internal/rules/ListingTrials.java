@@ -1,0 +1,168 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import static dev.mortise.lock.tck.internal.rules.Trial.require;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
+import dev.mortise.lock.spi.LockBackend;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
+
+/** Rules 9.8 and 9.9. Each trial returns how many listings it checked. */
+final class ListingTrials {
+    /** More than one page of the usual sizes. */
+    private static final int MANY = 300;
+
+    private static final int NO_LIMIT = 100_000;
+
+    /** Each is a name and a prefix: wildcards, escapes, separators, case, and names that start other names. */
+    private static final List<String> ENDS = List.of(
+            "a",
+            "A",
+            "ab",
+            "a/",
+            "a/b",
+            "a%",
+            "a%b",
+            "a%25",
+            "a_",
+            "a*",
+            "a?",
+            "a[",
+            "a[b]",
+            "a\\",
+            "a\\b",
+            "a!",
+            "a ",
+            "a}",
+            "a{b}",
+            "a:",
+            "a'",
+            "a.",
+            "a\u0000",
+            "\u00e9",
+            "\u00e9a",
+            "\u00c9",
+            "e",
+            "\uffff",
+            "\uffffa",
+            "\ud83d\udd12",
+            "\ud83d\udd13");
+
+    private final Map<String, Grant> held = new ConcurrentHashMap<>();
+    private final Trial trial;
+    private final LockBackend owner;
+    private final LockBackend reader;
+    private final String prefix;
+
+    private ListingTrials(Trial trial) {
+        this.trial = trial;
+        owner = trial.connect();
+        reader = trial.connect();
+        prefix = trial.newName();
+    }
+
+    static int heldLocks(Trial trial) throws Exception {
+        return new ListingTrials(trial).heldLocks();
+    }
+
+    static int nothingElse(Trial trial) throws Exception {
+        return new ListingTrials(trial).nothingElse();
+    }
+
+    private int heldLocks() throws Exception {
+        check(prefix, NO_LIMIT);
+        Trial.inParallel(ENDS.size(), i -> hold(prefix + ENDS.get(i)));
+        hold(prefix + "x".repeat(512 - prefix.length()));
+        for (String end : ENDS) {
+            check(prefix + end, NO_LIMIT);
+        }
+        check(prefix + "x".repeat(400), NO_LIMIT);
+        check(prefix + "x".repeat(600), NO_LIMIT);
+        for (int from = 0; from < MANY; from += 50) {
+            int offset = from;
+            Trial.inParallel(50, i -> hold(prefix + "n" + (offset + i)));
+            renew();
+        }
+        List<Integer> limits = List.of(1, 7, MANY - 1, Integer.MAX_VALUE);
+        for (int limit : limits) {
+            check(prefix, limit);
+        }
+        check(prefix + "\u00e9", 2);
+        if (trial.settings().alone()) {
+            check("", NO_LIMIT);
+        }
+        List<Grant> all = List.copyOf(held.values());
+        Trial.inParallel(all.size(), i -> owner.release(all.get(i).claim()));
+        return ENDS.size() + limits.size() + 4;
+    }
+
+    private void hold(String name) throws InterruptedException {
+        held.put(name, Trial.acquire(owner, name, trial.longLease()));
+    }
+
+    /** Renews the grants that have used a third of their lease. */
+    private void renew() {
+        List<Grant> due = held.values().stream()
+                .filter(grant ->
+                        System.nanoTime() - grant.since() > grant.lease().toNanos() / 3)
+                .toList();
+        if (!due.isEmpty()) {
+            owner.renew(due).live().forEach(grant -> held.put(grant.name(), grant));
+        }
+    }
+
+    private void check(String start, int limit) {
+        renew();
+        Map<String, Holder> listed = reader.holders(start, limit);
+        String call = "the listing of " + Names.show(start) + " with the limit " + limit;
+        require(listed.size() <= limit, call + " has " + listed.size() + " entries");
+        listed.forEach((name, holder) -> {
+            Grant grant = held.get(name);
+            require(
+                    name.startsWith(start) && (grant != null || !name.startsWith(prefix)),
+                    call + " includes " + Names.show(name));
+            if (grant != null) {
+                require(
+                        holder.owner().equals(grant.claim().owner()) && holder.token() == grant.token(),
+                        call + " shows " + holder + " instead of "
+                                + grant.claim().owner() + " token " + grant.token());
+            }
+        });
+        if (listed.size() < limit) {
+            held.forEach((name, grant) -> require(
+                    !name.startsWith(start) || listed.containsKey(name) || Trial.overdue(grant),
+                    call + " lacks the held lock " + Names.show(name)));
+        }
+    }
+
+    private int nothingElse() throws Exception {
+        Grant expiring = Trial.acquire(
+                owner, prefix + "a-expired", trial.settings().delays().shortLease(trial.guarantees(), 1));
+        long expired = trial.latestEnd(expiring.lease());
+        owner.release(
+                Trial.acquire(owner, prefix + "b-released", trial.longLease()).claim());
+        if (trial.guarantees().marks() && ForwardingBackend.overrides(owner, "advance")) {
+            owner.advance(trial.claim(prefix + "c-mark"), 0, 5);
+        }
+        String name = prefix + "d-held";
+        hold(name);
+        LockClient waiting = trial.client(trial.connect(), trial.longLease());
+        Future<Void> waiter = trial.startWaiter(waiting, name);
+        while (System.nanoTime() - expired < 0) {
+            renew();
+            trial.pause(0.05);
+        }
+        Set<String> names = reader.holders(prefix, NO_LIMIT).keySet();
+        require(Set.of(name).containsAll(names), "one lock is held, but the listing has " + names);
+        // What is not listed must not use up the limit either.
+        check(prefix, 1);
+        held.values().forEach(grant -> owner.release(grant.claim()));
+        Trial.await(waiter, trial.recovery(waiting), "a wait for a released lock");
+        return 2;
+    }
+}

@@ -1,0 +1,621 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import static dev.mortise.lock.tck.internal.rules.Trial.acquire;
+import static dev.mortise.lock.tck.internal.rules.Trial.overdue;
+import static dev.mortise.lock.tck.internal.rules.Trial.require;
+import static dev.mortise.lock.tck.internal.rules.Trial.start;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/** Chapter 7 from 7.6 on: calls whose answers are lost, connections that break in the middle of one, and hand-overs. */
+public final class LostResponseRules {
+    /** So often is it tried to lose an answer: one may be asked for again by the driver, or another's is lost. */
+    private static final int TRIES = 6;
+
+    private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
+            Rule.R7_6, LostResponseRules::acquisition,
+            Rule.R7_7, LostResponseRules::renewal,
+            Rule.R7_8, LostResponseRules::release,
+            Rule.R7_9, LostResponseRules::adoption,
+            Rule.R7_11, LostResponseRules::mayHaveTakenEffect,
+            Rule.R7_12, LostResponseRules::resending,
+            Rule.R7_13, LostResponseRules::chain,
+            Rule.R7_14, LostResponseRules::heirs));
+
+    private final Trial trial;
+    private final Guarantees guarantees;
+    private final Delays delays;
+    private final String prefix;
+    private final Recorder recorder = new Recorder();
+    private final Recorder.Client one;
+    private final Recorder.Client two;
+    private final Recorder.Client three;
+
+    /** How often the rule was put to the test. */
+    private int tries;
+
+    private interface Test {
+        void run(LostResponseRules rules) throws Exception;
+    }
+
+    /**
+     * What came of it.
+     *
+     * @param seen what broke the rule, or null
+     * @param tries none if it could not be shown
+     */
+    public record Tried(@Nullable String seen, int tries, History history) {}
+
+    private LostResponseRules(Trial trial) {
+        this.trial = trial;
+        guarantees = trial.guarantees();
+        delays = trial.settings().delays();
+        prefix = trial.settings().prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
+        one = recorder.of(trial.connect(), 0);
+        two = recorder.of(trial.connect(), 1);
+        three = recorder.of(trial.connect(), 2);
+    }
+
+    public static boolean has(Rule rule) {
+        return TESTS.containsKey(rule);
+    }
+
+    /** Why a rule could not be shown. */
+    public static String skipReason(Rule rule, Store store) {
+        if (rule == Rule.R7_12) {
+            return "this test setup cannot inject " + Fault.CONNECTIONS_BROKEN;
+        }
+        if (store.faults().isEmpty()) {
+            return "this test setup cannot drop responses";
+        }
+        return rule == Rule.R7_6 || rule == Rule.R7_11
+                ? "every call got a response, because the backend retries on its own"
+                : "no response was dropped in " + TRIES + " tries of Faults.loseReply()";
+    }
+
+    public static Tried test(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
+        Test test = TESTS.get(rule);
+        boolean faults = rule != Rule.R7_14;
+        if (test == null || (faults && store.faults().isEmpty())) {
+            return new Tried(null, 0, new History());
+        }
+        // A busy machine may leave a call of a store that is well without an answer, once.
+        Tried tried = run(test, new Trial(store, settings, guarantees), true);
+        return tried == null ? Objects.requireNonNull(run(test, new Trial(store, settings, guarantees), false)) : tried;
+    }
+
+    /** Runs the test and closes the trial. Returns null if a call failed unexpectedly and {@code mayRetry} is set. */
+    private static @Nullable Tried run(Test test, Trial trial, boolean mayRetry) throws Exception {
+        try (trial) {
+            LostResponseRules rules = new LostResponseRules(trial);
+            @Nullable String seen = null;
+            try {
+                test.run(rules);
+            } catch (AssertionError e) {
+                seen = String.valueOf(e.getMessage());
+            } catch (LockStoreException e) {
+                if (mayRetry) {
+                    return null;
+                }
+                seen = "a call to a healthy store failed: " + e;
+            } finally {
+                trial.store().faults().ifPresent(Faults::heal);
+            }
+            return new Tried(seen, rules.tries, rules.recorder.history);
+        }
+    }
+
+    // ----------------------------------------------------------------------------------------------------- answers
+
+    /** For backends that recover from one lost response: drops every response until the acquire fails. */
+    private void acquisition() throws Exception {
+        if (!canDropAll()) {
+            return;
+        }
+        Recorder.Client client = connectWithShortTimeout();
+        Claim claim = claim("a");
+        if (dropAllResponses(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
+            tries++;
+            releaseUntilAcknowledged(client, claim);
+            // A minority of servers may get the release only after a reconnection.
+            long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
+            untilGranted("a", soon, "after an acquire without a response was released");
+        }
+    }
+
+    private void renewal() throws Exception {
+        for (int i = 0; i < TRIES && tries < 2; i++) {
+            Grant held = acquire(one, claim("a" + i));
+            Renewal[] answer = {Renewal.of(List.of(), List.of())};
+            Lost lost = dropResponse(() -> answer[0] = one.renew(List.of(held)));
+            require(
+                    answer[0].ended().isEmpty() || overdue(held),
+                    "a renewal whose response was lost was reported as ended before the deadline");
+            if (lost.dropped() || answer[0].live().isEmpty()) {
+                tries++;
+                Renewal again = one.renew(List.of(held));
+                require(
+                        again.ended().isEmpty() || overdue(held),
+                        "a renewal that was retried after a lost response was reported as ended");
+                for (Grant live : again.live()) {
+                    require(live.token() == held.token(), "a retried renewal returned a different token");
+                }
+                Attempt attempt = two.acquire(claim("a" + i), Duration.ZERO);
+                boolean over = overdue(held);
+                attempt.grant().ifPresent(grant -> two.release(grant.claim()));
+                require(
+                        attempt.grant().isEmpty() || over,
+                        "another client got the lock after a renewal whose response was lost");
+            }
+            one.release(held.claim());
+        }
+    }
+
+    private void release() throws Exception {
+        for (int i = 0; i < TRIES && tries < 2; i++) {
+            Claim claim = claim("a" + i);
+            acquire(one, claim);
+            Lost lost = dropResponse(() -> one.release(claim));
+            if (!lost.dropped()) {
+                continue;
+            }
+            tries++;
+            Claim next = claim("a" + i);
+            Attempt attempt = two.acquire(next, Duration.ZERO);
+            if (attempt.grant().isEmpty() && lost.failure() != null) {
+                // It may not have been carried out, whatever the Store's Faults say.
+                releaseUntilAcknowledged(one, claim);
+                next = claim("a" + i);
+                attempt = two.acquire(next, Duration.ZERO);
+            }
+            require(attempt.grant().isPresent(), "the lock is not free after a retried release");
+            Grant held = attempt.grant().orElseThrow();
+            releaseUntilAcknowledged(one, claim);
+            releaseUntilAcknowledged(one, claim);
+            require(
+                    two.renew(List.of(held)).ended().isEmpty() || overdue(held),
+                    "a release that was retried after a lost response ended the next holder's claim");
+            require(
+                    two.release(next) || overdue(held),
+                    "the next holder's claim was gone after the previous holder's release");
+        }
+    }
+
+    private void adoption() throws Exception {
+        for (int i = 0; i < TRIES && tries < 2; i++) {
+            Grant held = acquire(one, claim("a" + i));
+            Claim heir = claim("a" + i);
+            if (!dropResponse(() -> two.adopt(held, heir)).dropped()) {
+                two.release(heir);
+                continue;
+            }
+            tries++;
+            Optional<Grant> again = two.adopt(held, heir);
+            require(
+                    again.isPresent() || overdue(held),
+                    "an adopt that was retried after a lost response returned empty");
+            if (again.isEmpty()) {
+                continue;
+            }
+            Grant got = again.get();
+            require(
+                    got.token() > held.token(),
+                    "the heir's token " + got.token() + " is not larger than " + held.token());
+            require(
+                    two.adopt(held, heir).map(Grant::token).orElse(got.token()) == got.token(),
+                    "the heir's third adopt returned a different token");
+            require(
+                    one.renew(List.of(held)).live().isEmpty(),
+                    "the former owner's renewal was reported as live after the adoption");
+            require(!one.release(held.claim()), "the former owner's release returned true after the adoption");
+            require(
+                    three.adopt(held, claim("a" + i)).isEmpty(),
+                    "a second heir adopted a claim that the first had adopted with a lost response");
+            require(two.release(heir) || overdue(got), "the heir's release of its live claim returned false");
+        }
+    }
+
+    private void mayHaveTakenEffect() throws Exception {
+        boolean resends = false;
+        Recorder.Client client = one;
+        for (int i = 0; i < TRIES && tries < 3; i++) {
+            String name = "a" + i;
+            Claim claim = claim(name);
+            Recorder.Client asked = client;
+            Lost acquire = resends
+                    ? dropAllResponses(() -> asked.acquire(claim, Duration.ZERO))
+                    : dropResponse(() -> asked.acquire(claim, Duration.ZERO));
+            boolean held = true;
+            if (acquire.failure() != null) {
+                held = !isFree(name);
+                requireMayHaveTakenEffect(held, acquire.failure(), "an acquire that took the lock");
+            }
+            Claim second = held ? claim : acquireAgain(asked, claim);
+            Lost release =
+                    resends ? dropAllResponses(() -> asked.release(second)) : dropResponse(() -> asked.release(second));
+            if (release.failure() != null) {
+                requireMayHaveTakenEffect(isFree(name), release.failure(), "a release that freed the lock");
+            }
+            releaseUntilAcknowledged(asked, second);
+            // Who asks again by himself is left without an answer only when all are lost until he gives up.
+            boolean answered = (acquire.dropped() && acquire.failure() == null)
+                    || (release.dropped() && release.failure() == null);
+            if (!resends && answered && canDropAll()) {
+                resends = true;
+                client = connectWithShortTimeout();
+            }
+        }
+    }
+
+    /** After what did not come to anything: by another claim. */
+    private Claim acquireAgain(Recorder.Client client, Claim before) throws Exception {
+        long until = System.nanoTime() + delays.longest().toNanos();
+        Claim last = before;
+        while (true) {
+            releaseUntilAcknowledged(client, last);
+            last = claim(before.name().substring(prefix.length()));
+            try {
+                acquire(client, last);
+                return last;
+            } catch (LockStoreException e) {
+                // Its connection broke, and it is told so only now.
+                require(
+                        System.nanoTime() - until < 0,
+                        "no acquire got a response within " + delays.longest() + ": " + e);
+            }
+        }
+    }
+
+    /** Connected, and with whatever it keeps for its next claims. */
+    private Recorder.Client connectWithShortTimeout() throws Exception {
+        LockBackend client = trial.store().connect(delays.shortLease().multipliedBy(3));
+        trial.closeLater(client);
+        Recorder.Client recorded = recorder.of(client, 4);
+        Claim first = claim("first");
+        acquire(recorded, first);
+        releaseUntilAcknowledged(recorded, first);
+        return recorded;
+    }
+
+    /** Whether somebody else gets it now. */
+    private boolean isFree(String name) throws Exception {
+        long until = System.nanoTime() + delays.longest().toNanos();
+        while (true) {
+            Claim other = claim(name);
+            try {
+                Attempt attempt = two.acquire(other, Duration.ZERO);
+                if (attempt.grant().isPresent()) {
+                    releaseUntilAcknowledged(two, other);
+                }
+                return attempt.grant().isPresent();
+            } catch (LockStoreException e) {
+                // Its connection broke, too, and it is told so only now.
+                releaseUntilAcknowledged(two, other);
+                require(
+                        System.nanoTime() - until < 0,
+                        "no acquire got a response within " + delays.longest() + ": " + e);
+            }
+        }
+    }
+
+    private void requireMayHaveTakenEffect(boolean effect, LockStoreException lost, String what) {
+        if (effect) {
+            tries++;
+            require(
+                    lost.mayHaveTakenEffect(),
+                    what + " and whose response was lost threw with mayHaveTakenEffect() false: " + lost);
+        }
+    }
+
+    // ------------------------------------------------------------------------------------------------------ chains
+
+    private void chain() throws Exception {
+        Duration unit = delays.shortLease(guarantees, 1);
+        List<Duration> leases = List.of(unit.multipliedBy(2), unit.multipliedBy(3), unit);
+        chain("a", leases);
+        long freed = guarantees.freedWithin(unit.multipliedBy(3)).toNanos();
+        // As a clock sees it that goes at another speed.
+        long latest = System.nanoTime() + freed + Event.margin(freed);
+        untilGranted(
+                "a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
+
+        for (boolean reversed : new boolean[] {false, true}) {
+            String name = reversed ? "c" : "b";
+            List<Claim> all = chain(name, Collections.nCopies(3, trial.longLease()));
+            for (int i = 0; i < all.size(); i++) {
+                Claim claim = all.get(reversed ? all.size() - 1 - i : i);
+                releaseUntilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
+            }
+            // A minority of servers may hear of a release when its connection is there again.
+            long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
+            untilGranted(name, soon, "soon after a series of acquires with lost responses were all released");
+        }
+    }
+
+    private List<Claim> chain(String name, List<Duration> leases) throws Exception {
+        List<Claim> all = new ArrayList<>();
+        for (Duration lease : leases) {
+            Claim claim = claim(name, lease);
+            Recorder.Client client = all.size() == 1 ? two : one;
+            all.add(claim);
+            if (dropResponse(() -> client.acquire(claim, Duration.ZERO)).dropped()) {
+                tries++;
+            }
+        }
+        return all;
+    }
+
+    // -------------------------------------------------------------------------------------------------- resending
+
+    private void resending() throws Exception {
+        Faults faults = trial.faults();
+        if (!faults.possible().contains(Fault.CONNECTIONS_BROKEN)) {
+            return;
+        }
+        Duration lease = delays.shortLease(guarantees, 2);
+        Duration delay = delays.shortLease().dividedBy(3);
+        for (int i = 0; i < TRIES; i++) {
+            String name = "a" + i;
+            Claim claim = claim(name, lease);
+            faults.delayReplies(delay);
+            FutureTask<Attempt> call = start(() -> one.acquire(claim, Duration.ZERO));
+            TimeUnit.NANOSECONDS.sleep(delay.toNanos() * (i + 1) / (TRIES + 2));
+            faults.begin(Fault.CONNECTIONS_BROKEN).close();
+            faults.heal();
+            Optional<Attempt> answer = answer(call);
+            tries++;
+            if (answer.isPresent() && answer.get().grant().isEmpty()) {
+                throw new AssertionError(
+                        "an acquire was refused after its connections broke, although no other owner had requested"
+                                + " the lock: the resent request conflicted with its own first attempt");
+            }
+            if (answer.isPresent()) {
+                checkGrantIsKept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
+            } else {
+                releaseUntilAcknowledged(one, claim);
+                long freed = guarantees.freedWithin(lease).toNanos();
+                untilGranted(
+                        name,
+                        System.nanoTime()
+                                + freed
+                                + Event.margin(freed)
+                                + FaultRun.grace(delays).toNanos(),
+                        "one lease after releasing an acquire during which the connections broke");
+            }
+        }
+        Checker.Verdict verdict = Checker.check(
+                recorder.history,
+                nanos -> guarantees.freedWithin(Duration.ofNanos(nanos)).toNanos(),
+                guarantees.quarantines());
+        Set<Rule> relevant = EnumSet.of(Rule.R1_1, Rule.R1_5, Rule.R3_3, Rule.R5_1, Rule.R5_2);
+        for (Finding finding : verdict.findings()) {
+            if (relevant.contains(finding.rule())) {
+                throw new AssertionError("after the connections broke during an acquire: " + finding.what());
+            }
+        }
+    }
+
+    /** Whether the store keeps what was granted: by asking again, or by what others are answered until the deadline. */
+    private void checkGrantIsKept(Claim claim, Grant grant, boolean again) throws Exception {
+        String name = claim.name().substring(prefix.length());
+        if (again) {
+            answer(start(() -> one.acquire(claim, Duration.ZERO)));
+        } else {
+            while (!overdue(grant)) {
+                Claim other = claim(name, claim.lease());
+                Optional<Attempt> answer = answer(start(() -> two.acquire(other, Duration.ZERO)));
+                releaseUntilAcknowledged(two, other);
+                if (answer.isPresent() && answer.get().grant().isPresent()) {
+                    break;
+                }
+                TimeUnit.MILLISECONDS.sleep(5);
+            }
+        }
+        releaseUntilAcknowledged(one, claim);
+    }
+
+    // ------------------------------------------------------------------------------------------------------- heirs
+
+    private void heirs() throws Exception {
+        for (int i = 0; i < 3; i++) {
+            String name = "a" + i;
+            Grant held = acquire(one, claim(name));
+            List<FutureTask<Attempt>> waiting = new ArrayList<>();
+            List<Claim> waiters = new ArrayList<>();
+            for (Recorder.Client client : List.of(one, two)) {
+                Claim waits = claim(name);
+                waiters.add(waits);
+                waiting.add(start(() -> client.acquire(waits, delays.longest())));
+            }
+            TimeUnit.NANOSECONDS.sleep(delays.shortLease().toNanos() / 3);
+            CyclicBarrier start = new CyclicBarrier(2);
+            Claim first = claim(name);
+            Claim second = claim(name);
+            FutureTask<Optional<Grant>> a = start(() -> {
+                start.await();
+                return two.adopt(held, first);
+            });
+            FutureTask<Optional<Grant>> b = start(() -> {
+                start.await();
+                return three.adopt(held, second);
+            });
+            Optional<Grant> one = a.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS);
+            Optional<Grant> other = b.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS);
+            boolean over = overdue(held);
+            tries++;
+            require(
+                    one.isEmpty() || other.isEmpty(),
+                    "two simultaneous heirs both got the lock, with tokens "
+                            + one.map(Grant::token).orElse(0L) + " and "
+                            + other.map(Grant::token).orElse(0L));
+            require(
+                    one.isPresent() || other.isPresent() || over,
+                    "neither of two simultaneous heirs got the lock while other clients waited");
+            Recorder.Client winner = one.isPresent() ? two : three;
+            Optional<Grant> won = one.isPresent() ? one : other;
+            if (won.isPresent()) {
+                Grant grant = won.get();
+                require(
+                        grant.token() > held.token(),
+                        "the heir's token " + grant.token() + " is not larger than " + held.token());
+                require(
+                        winner.renew(List.of(grant)).ended().isEmpty() || overdue(grant),
+                        "the heir's claim ended immediately while other clients waited");
+                for (FutureTask<Attempt> wait : waiting) {
+                    boolean passed = wait.isDone() && wait.get().grant().isPresent();
+                    require(!passed || overdue(grant), "a waiter got the lock while the heir held it");
+                }
+            }
+            two.release(first);
+            three.release(second);
+            this.one.release(held.claim());
+            end(waiting, waiters);
+        }
+    }
+
+    /** Whoever gets the lock gives it to the next. */
+    private void end(List<FutureTask<Attempt>> waiting, List<Claim> claims) throws Exception {
+        long until = System.nanoTime() + delays.longest().multipliedBy(2).toNanos();
+        Set<Claim> left = new LinkedHashSet<>(claims);
+        while (!left.isEmpty()) {
+            require(
+                    System.nanoTime() - until < 0,
+                    "a waiter with a patience of " + delays.longest() + " did not return");
+            for (int i = 0; i < waiting.size(); i++) {
+                if (waiting.get(i).isDone() && left.remove(claims.get(i))) {
+                    releaseUntilAcknowledged(i == 0 ? one : two, claims.get(i));
+                }
+            }
+            TimeUnit.MILLISECONDS.sleep(2);
+        }
+    }
+
+    // ----------------------------------------------------------------------------------------------------- helpers
+
+    /**
+     * A call whose answer was to be lost.
+     *
+     * @param dropped whether one was
+     * @param failure what the call threw; null if it was answered, in spite of that perhaps: by asking again
+     */
+    private record Lost(boolean dropped, @Nullable LockStoreException failure) {}
+
+    private Lost dropResponse(Callable<?> call) throws Exception {
+        Faults faults = trial.faults();
+        BooleanSupplier dropped = faults.loseReply();
+        try {
+            call.call();
+            return new Lost(dropped.getAsBoolean(), null);
+        } catch (LockStoreException e) {
+            return new Lost(true, e);
+        } finally {
+            faults.heal();
+        }
+    }
+
+    private boolean canDropAll() throws Trial.Untestable {
+        return trial.faults().possible().contains(Fault.REPLIES_LOST);
+    }
+
+    /** Loses the answers to all that it asks. */
+    private Lost dropAllResponses(Callable<?> call) throws Exception {
+        AutoCloseable end = trial.faults().begin(Fault.REPLIES_LOST);
+        try {
+            call.call();
+            return new Lost(true, null);
+        } catch (LockStoreException e) {
+            return new Lost(true, e);
+        } finally {
+            end.close();
+        }
+    }
+
+    private void untilGranted(String name, long latest, String when) throws Exception {
+        while (true) {
+            long asked = System.nanoTime();
+            Claim claim = claim(name, delays.shortLease(guarantees, 1));
+            Optional<Attempt> answer = answer(start(() -> three.acquire(claim, Duration.ZERO)));
+            boolean granted = answer.isPresent() && answer.get().grant().isPresent();
+            if (granted || answer.isEmpty()) {
+                releaseUntilAcknowledged(three, claim);
+            }
+            if (granted) {
+                return;
+            }
+            require(answer.isEmpty() || asked - latest <= 0, "the lock is not free " + when);
+            TimeUnit.MILLISECONDS.sleep(10);
+        }
+    }
+
+    private void releaseUntilAcknowledged(Recorder.Client client, Claim claim) throws InterruptedException {
+        long until = System.nanoTime() + delays.longest().toNanos();
+        while (true) {
+            try {
+                client.release(claim);
+                return;
+            } catch (LockStoreException e) {
+                require(
+                        System.nanoTime() - until < 0,
+                        "a release got no response within " + delays.longest() + ": " + e);
+                TimeUnit.MILLISECONDS.sleep(10);
+            }
+        }
+    }
+
+    /** Empty if it had none. */
+    private Optional<Attempt> answer(FutureTask<Attempt> call) throws Exception {
+        try {
+            return Optional.of(call.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS));
+        } catch (TimeoutException e) {
+            throw new AssertionError("an acquire with zero patience did not return within " + delays.longest());
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof LockStoreException) {
+                return Optional.empty();
+            }
+            throw new AssertionError("acquire threw " + e.getCause());
+        }
+    }
+
+    private Claim claim(String name) {
+        return trial.claim(prefix + name);
+    }
+
+    private Claim claim(String name, Duration lease) {
+        return Trial.claim(prefix + name, lease);
+    }
+}

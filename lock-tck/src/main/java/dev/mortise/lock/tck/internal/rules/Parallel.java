@@ -1,0 +1,54 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import dev.mortise.lock.internal.Threads;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import org.jspecify.annotations.Nullable;
+
+/** Runs tasks concurrently, each on its own thread. */
+public final class Parallel {
+    private Parallel() {}
+
+    public interface Task {
+        void run() throws Exception;
+    }
+
+    /** Waits for all tasks, then throws the first failure, if any. */
+    static void run(List<Task> all) throws Exception {
+        List<FutureTask<Void>> tasks = new ArrayList<>();
+        for (Task each : all) {
+            FutureTask<Void> task = new FutureTask<>(() -> {
+                each.run();
+                return null;
+            });
+            Threads.start("lock-tck-" + tasks.size(), task);
+            tasks.add(task);
+        }
+        @Nullable Exception thrown = null;
+        for (FutureTask<Void> task : tasks) {
+            try {
+                result(task);
+            } catch (InterruptedException e) {
+                throw e;
+            } catch (Exception e) {
+                thrown = thrown == null ? e : thrown;
+            }
+        }
+        if (thrown != null) {
+            throw thrown;
+        }
+    }
+
+    static <T extends @Nullable Object> T result(FutureTask<T> task) throws Exception {
+        try {
+            return task.get();
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof Exception thrown) {
+                throw thrown;
+            }
+            throw e;
+        }
+    }
+}

@@ -1,0 +1,363 @@
+package dev.mortise.lock.tck.internal.rules;
+
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.model.Checker;
+import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.LagMeter;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.process.ClientProcess;
+import dev.mortise.lock.tck.internal.process.Processes;
+import dev.mortise.lock.tck.internal.process.Schedules;
+import dev.mortise.lock.tck.internal.rules.Clients.Place;
+import dev.mortise.lock.tck.internal.rules.Findings.Failure;
+import dev.mortise.lock.tck.internal.rules.Parallel.Task;
+import dev.mortise.lock.tck.internal.scenario.RawPlayer;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
+import dev.mortise.lock.tck.internal.scenario.Step;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongUnaryOperator;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Plays the fixed and the generated scenarios once, in this JVM and in client processes, and records the {@link
+ * Checker}'s verdicts in {@link Findings}.
+ */
+public final class ScenarioRunner implements AutoCloseable {
+    /** A store counts as slow to free claims at this multiple of the short lease. */
+    private static final int LONG = 3;
+
+    /** Generated schedules of client processes, if there is time for so many. */
+    private static final int SCHEDULES = 12;
+
+    /** How often a replay runs, because a failure may not recur every time. */
+    private static final int REPLAYS = 3;
+
+    private static final Set<Step.Kind> FAULTS = EnumSet.of(Step.Kind.SLOW, Step.Kind.LOSE, Step.Kind.HOLD_UP);
+
+    /** Null where time is virtual. */
+    private final @Nullable LagMeter lag;
+
+    private final Map<Rule, FutureTask<@Nullable String>> basicTests = new EnumMap<>(Rule.class);
+    private boolean played;
+    private @Nullable Schedules schedules;
+    private final Store store;
+    private final Settings settings;
+    private final Clients clients;
+    private final Findings findings;
+    private final Progress progress;
+
+    public ScenarioRunner(Store store, Settings settings, Clients clients, Findings findings, Progress progress) {
+        this.store = store;
+        this.settings = settings;
+        this.clients = clients;
+        this.findings = findings;
+        this.progress = progress;
+        lag = settings.clock().isVirtual() ? null : new LagMeter();
+    }
+
+    public void playAll() throws Exception {
+        if (played) {
+            return;
+        }
+        played = true;
+        String replayed = settings.replay();
+        if (replayed != null) {
+            List<Scenario> same = Collections.nCopies(REPLAYS, Scenario.named(replayed));
+            play(same, settings.delays().shortLease(clients.guarantees(), 1));
+            if (settings.withProcesses()) {
+                playProcesses(same, Long.MAX_VALUE);
+            }
+            return;
+        }
+        // Fixed scenarios with a hand-over test nothing else.
+        List<Scenario> corpus = Scenario.corpus().stream()
+                .filter(s -> clients.guarantees().outlivesClient()
+                        || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
+                .toList();
+        List<Scenario> all = new ArrayList<>(corpus);
+        all.addAll(ScenarioGenerator.backendCalls().generate(settings.seed(), settings.scenarios()));
+        List<Task> alongside = new ArrayList<>();
+        if (waitsMostly()) {
+            settings.asked().stream()
+                    .filter(BasicRules::has)
+                    .forEach(rule -> basicTests.put(
+                            rule,
+                            new FutureTask<>(() -> BasicRules.broken(rule, store, settings, clients.guarantees()))));
+            alongside.add(() -> basicTests.values().forEach(FutureTask::run));
+        }
+        Schedules players = settings.withProcesses() ? schedules() : null;
+        if (players != null) {
+            players.prepare();
+        }
+        progress.phase(
+                all.size() + " scenarios",
+                () -> play(all, settings.delays().shortLease(clients.guarantees(), 1), () -> false, alongside));
+        // On a slow machine a lease can be over before anything is done in it: once more, with longer ones.
+        for (int times = 4; times <= 16 && !missing().isEmpty(); times *= 4) {
+            Duration lease = settings.delays().shortLease(clients.guarantees(), times);
+            List<Rule> missing = missing();
+            progress.print("the leases were too short for this store or machine to exercise rules "
+                    + missing.stream().map(Rule::number).toList());
+            boolean byHolds = missing.stream().allMatch(rule -> rule.scope == Rule.Scope.HOLD_UP);
+            List<Scenario> again = corpus.stream()
+                    .filter(s -> !byHolds || s.steps().stream().anyMatch(step -> step.kind() == Step.Kind.HOLD_UP))
+                    .toList();
+            progress.phase(
+                    again.size() + " fixed scenarios again, with leases of " + lease.toMillis() + " ms",
+                    () -> play(again, lease, () -> missing().isEmpty(), List.of()));
+        }
+        clients.close();
+        if (settings.withProcesses()) {
+            progress.phase("client processes", this::playProcesses);
+        }
+        playExtraTime();
+        clients.close();
+        closeProcesses();
+    }
+
+    /** Keeps generating with new seeds for the requested extra time. */
+    private void playExtraTime() throws Exception {
+        long until = System.nanoTime() + settings.longer().toNanos();
+        long next = settings.seed() + Math.max(settings.scenarios(), 1_000);
+        while (System.nanoTime() < until) {
+            List<Scenario> raw = ScenarioGenerator.backendCalls().generate(next, 120);
+            play(raw, settings.delays().shortLease(clients.guarantees(), 1));
+            Schedules players = schedules;
+            if (players != null) {
+                playProcesses(players.generated(next, 16), until);
+            }
+            next += raw.size();
+            progress.print(String.format(
+                    Locale.ROOT,
+                    "%d minutes left: %d scenarios, %d client-process schedules, seeds up to %d, rules broken: %s",
+                    TimeUnit.NANOSECONDS.toMinutes(Math.max(0, until - System.nanoTime())),
+                    findings.playedScenarios(),
+                    findings.playedSchedules(),
+                    next,
+                    findings.brokenRules()));
+            findings.printNewFailures(progress);
+        }
+    }
+
+    /** The requested rules that apply but that no scenario has exercised yet. */
+    private List<Rule> missing() {
+        List<Rule> missing = new ArrayList<>();
+        if (findings.describeMissingResponses() != null) {
+            return missing; // It is not the lease that is too short.
+        }
+        for (Rule rule : settings.asked()) {
+            boolean applies = rule.scope == Rule.Scope.ALWAYS
+                    || (rule.scope == Rule.Scope.OUTLIVES_CLIENT
+                            && clients.guarantees().outlivesClient())
+                    || (rule.scope == Rule.Scope.HOLD_UP && findings.holdsUp());
+            // Where no refusal names a rest, none will with longer leases.
+            applies &= !FaultRules.has(rule) && !LostResponseRules.has(rule);
+            applies &= rule != Rule.R4_7 || findings.tries(Rule.R4_4) == 0;
+            if (applies && !BasicRules.has(rule) && findings.tries(rule) == 0) {
+                missing.add(rule);
+            }
+        }
+        return missing;
+    }
+
+    private void play(List<Scenario> all, Duration lease) throws Exception {
+        play(all, lease, () -> false, List.of());
+    }
+
+    /**
+     * Plays the scenarios.
+     *
+     * @param enough stops new scenarios from starting
+     * @param alongside tasks that run alongside the scenarios without faults
+     */
+    private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside)
+            throws Exception {
+        if (settings.clock().isVirtual()) {
+            for (Scenario each : all) {
+                take(each, lease, run(each, lease, clients.here()));
+            }
+            return;
+        }
+        // A fault affects all clients of a view, so those scenarios run separately, at the end.
+        List<Scenario> together = new ArrayList<>();
+        List<Scenario> faulty = new ArrayList<>();
+        for (Scenario each : all) {
+            (store.faults().isPresent() && hasFaults(each) ? faulty : together).add(each);
+        }
+        List<Place> places = new ArrayList<>();
+        for (int i = 0; i < workers(); i++) {
+            places.add(new Place(store, clients.ofWorker(i), null));
+        }
+        play(together, lease, enough, alongside, places);
+        if (!faulty.isEmpty()) {
+            play(faulty, lease, enough, List.of(), clients.apart());
+        }
+    }
+
+    private void play(
+            List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside, List<Place> places)
+            throws Exception {
+        AtomicInteger next = new AtomicInteger();
+        List<Task> workers = new ArrayList<>(alongside);
+        for (Place place : places) {
+            workers.add(() -> {
+                for (int at = next.getAndIncrement();
+                        at < all.size() && !enough.getAsBoolean();
+                        at = next.getAndIncrement()) {
+                    take(all.get(at), lease, run(all.get(at), lease, place));
+                }
+            });
+        }
+        Parallel.run(workers);
+    }
+
+    /**
+     * How many scenarios run at once; more would slow the store beyond their leases. A shared store gets fewer, unless its
+     * leases are so long that scenarios mostly wait. Each has three clients, and servers limit connections per address.
+     */
+    private int workers() {
+        long leaseFactor = settings.delays()
+                .shortLease(clients.guarantees(), 1)
+                .dividedBy(settings.delays().shortLease());
+        return settings.alone() ? 6 : (int) Math.max(3, Math.min(12, 3 * leaseFactor));
+    }
+
+    public @Nullable String runBasicTest(Rule rule) throws Exception {
+        FutureTask<@Nullable String> done = basicTests.get(rule);
+        return done == null ? BasicRules.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
+    }
+
+    /** Whether scenarios mostly wait for expiry, which leaves room to run the directed tests alongside. */
+    public boolean waitsMostly() {
+        Duration freed = clients.guarantees().freedWithin(settings.delays().shortLease(clients.guarantees(), 1));
+        return settings.alone()
+                && !settings.clock().isVirtual()
+                && freed.compareTo(settings.delays().shortLease().multipliedBy(LONG)) >= 0;
+    }
+
+    private static boolean hasFaults(Scenario scenario) {
+        return scenario.steps().stream().map(Step::kind).anyMatch(FAULTS::contains);
+    }
+
+    private History run(Scenario scenario, Duration lease, Place at) throws InterruptedException {
+        String names = settings.prefix() + UUID.randomUUID().toString().substring(0, 8) + "-";
+        return new RawPlayer(at.clients(), at.store(), settings.clock(), lease, names, at.faults(), lag).play(scenario);
+    }
+
+    private Verdict check(History history) {
+        Guarantees g = clients.guarantees();
+        long late = lag == null ? 0 : lag.during(history);
+        LongUnaryOperator freed =
+                lease -> g.freedWithin(Duration.ofNanos(lease)).toNanos() + late;
+        return Checker.check(history, freed, g.quarantines());
+    }
+
+    private synchronized void take(Scenario scenario, Duration lease, History history) {
+        findings.addScenario(scenario, lease, history, check(history));
+    }
+
+    /** Real clients in processes of their own: the fixed schedules, and some that are generated. */
+    private void playProcesses() throws Exception {
+        Schedules players = schedules();
+        if (players == null) {
+            return;
+        }
+        Integer count = Integer.getInteger("mortise.tck.schedules");
+        long until = count == null
+                ? System.nanoTime() + settings.delays().schedules().toNanos()
+                : Long.MAX_VALUE;
+        List<Scenario> generated = players.generated(settings.seed(), count == null ? SCHEDULES : count);
+        List<Scenario> first = new ArrayList<>(players.fixed(settings.seed()));
+        // Some generated schedules run even on the slowest machine.
+        int some = Math.min(SCHEDULES / 4, generated.size());
+        first.addAll(generated.subList(0, some));
+        playProcesses(first, Long.MAX_VALUE);
+        playProcesses(generated.subList(some, generated.size()), until);
+    }
+
+    private void playProcesses(List<Scenario> all, long until) throws Exception {
+        Schedules players = schedules();
+        if (players == null) {
+            return;
+        }
+        try {
+            players.play(
+                    all,
+                    until,
+                    (scenario, history, verdict) -> findings.addSchedule(scenario, players.lease(), history, verdict));
+            findings.describeProcesses(findings.playedSchedules() + " schedules of three clients, leases of "
+                    + players.lease().toMillis() + " ms");
+        } catch (Processes.NoCommonClock e) {
+            findings.describeProcesses("not checked: processes on this machine do not share a monotonic clock");
+        }
+    }
+
+    private @Nullable Schedules schedules() throws IOException {
+        if (settings.clock().isVirtual() || store.uri().isEmpty()) {
+            findings.describeProcesses("not started: the Store has no URI");
+            return null;
+        }
+        Schedules players = schedules;
+        if (players == null) {
+            players = new Schedules(
+                    store,
+                    clients.guarantees(),
+                    settings.prefix(),
+                    settings.delays().shortLease(clients.guarantees(), 3),
+                    settings.delays().longest(),
+                    ClientProcess.class,
+                    2);
+            findings.addProcessName(ClientProcess.warmUpLock(settings.prefix()));
+            schedules = players;
+        }
+        return players;
+    }
+
+    record Played(History history, Verdict verdict) {}
+
+    Played again(Scenario candidate, Failure failure) throws IOException, InterruptedException {
+        Schedules players = failure.byProcesses() ? schedules() : null;
+        if (players != null) {
+            History history = players.again(candidate);
+            return new Played(history, players.judge(candidate, history));
+        }
+        History history = run(candidate, failure.lease(), clients.here());
+        return new Played(history, check(history));
+    }
+
+    private void closeProcesses() throws Exception {
+        Schedules players = schedules;
+        schedules = null;
+        if (players != null) {
+            players.close();
+        }
+    }
+
+    @Override
+    public void close() throws Exception {
+        try {
+            closeProcesses();
+        } finally {
+            if (lag != null) {
+                lag.close();
+            }
+        }
+    }
+}

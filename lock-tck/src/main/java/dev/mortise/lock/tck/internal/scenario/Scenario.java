@@ -1,0 +1,115 @@
+package dev.mortise.lock.tck.internal.scenario;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A list of steps, with where it came from: a line of the corpus or a seed.
+ *
+ * @param origin what makes the same scenario again
+ * @param source null unless the scenario was generated
+ */
+public record Scenario(
+        String origin, List<Step> steps, @Nullable Source source) {
+    public static final int CLIENTS = 3;
+    static final int NAMES = 3;
+
+    /** The shrinking that a scenario's generator provides. */
+    interface Source {
+        /** The smallest variant found for which {@code fails} holds, searching until {@code stop} holds. */
+        List<Step> shrink(Predicate<List<Step>> fails, BooleanSupplier stop);
+    }
+
+    public Scenario(String origin, List<Step> steps) {
+        this(origin, steps, null);
+    }
+
+    public Scenario {
+        steps = List.copyOf(steps);
+    }
+
+    /** The fixed scenarios, which run first: what each rule needs to be seen, and what was found once. */
+    public static List<Scenario> corpus() {
+        return fixed("corpus.txt", "corpus, ");
+    }
+
+    /** The fixed scenarios for client processes. */
+    public static List<Scenario> processes() {
+        return fixed("processes.txt", "processes, ");
+    }
+
+    private static List<Scenario> fixed(String resource, String origin) {
+        List<Scenario> all = new ArrayList<>();
+        InputStream file = Objects.requireNonNull(Scenario.class.getResourceAsStream(resource));
+        try (BufferedReader in = new BufferedReader(new InputStreamReader(file, StandardCharsets.UTF_8))) {
+            for (String line = in.readLine(); line != null; line = in.readLine()) {
+                if (!line.isBlank() && !line.startsWith("#")) {
+                    int colon = line.indexOf(':');
+                    all.add(parse(origin + line.substring(0, colon), line.substring(colon + 1)));
+                }
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return all;
+    }
+
+    /** Steps between semicolons, as {@link #text} prints them. */
+    public static Scenario parse(String origin, String text) {
+        List<Step> steps = new ArrayList<>();
+        for (String step : text.split(";", -1)) {
+            if (!step.isBlank()) {
+                steps.add(Step.parse(step));
+            }
+        }
+        return new Scenario(origin, steps);
+    }
+
+    /** A script, or the title of a fixed one. */
+    public static Scenario named(String text) {
+        for (List<Scenario> fixed : List.of(corpus(), processes())) {
+            for (Scenario each : fixed) {
+                if (each.origin().endsWith(", " + text)) {
+                    return each;
+                }
+            }
+        }
+        return parse("mortise.tck.replay", text);
+    }
+
+    /** Whether there is something to play, by clients and names that there are. */
+    public boolean isPlayable() {
+        return !steps.isEmpty()
+                && steps.stream()
+                        .allMatch(step -> step.client() >= 0
+                                && step.client() < CLIENTS
+                                && step.name() >= 0
+                                && step.name() < NAMES);
+    }
+
+    public String text() {
+        StringBuilder text = new StringBuilder();
+        for (Step step : steps) {
+            text.append(text.length() == 0 ? "" : "; ").append(step);
+        }
+        return text.toString();
+    }
+
+    Scenario with(List<Step> other) {
+        return new Scenario(origin, other);
+    }
+
+    public boolean isGenerated() {
+        return source != null;
+    }
+}
