@@ -2,6 +2,9 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Replies;
+import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import java.time.Duration;

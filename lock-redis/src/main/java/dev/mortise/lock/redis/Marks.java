@@ -1,5 +1,8 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Replies;
+import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.spi.Claim;
 import java.util.List;
 import java.util.OptionalLong;

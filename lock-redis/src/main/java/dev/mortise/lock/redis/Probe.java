@@ -2,6 +2,9 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Failures;
+import dev.mortise.lock.redis.internal.connection.TimedConnection;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;

@@ -1,5 +1,11 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.redis.internal.connection.ApplicationCluster;
+import dev.mortise.lock.redis.internal.connection.ApplicationPool;
+import dev.mortise.lock.redis.internal.connection.ClusterServers;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.JedisVersion;
+import dev.mortise.lock.redis.internal.connection.Servers;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Method;

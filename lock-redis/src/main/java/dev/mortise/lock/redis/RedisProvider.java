@@ -1,6 +1,14 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.redis.internal.connection.ClientConfig;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.JedisVersion;
+import dev.mortise.lock.redis.internal.connection.OwnCluster;
+import dev.mortise.lock.redis.internal.connection.SentinelServers;
+import dev.mortise.lock.redis.internal.connection.Servers;
+import dev.mortise.lock.redis.internal.connection.SingleServer;
+import dev.mortise.lock.redis.internal.connection.TlsSockets;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;

@@ -2,6 +2,10 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Replies;
+import dev.mortise.lock.redis.internal.connection.Script;
+import dev.mortise.lock.redis.internal.connection.TimedConnection;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;

@@ -2,7 +2,12 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.redis.Connections.Redirect;
+import dev.mortise.lock.redis.internal.connection.BackgroundTasks;
+import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Connections.Redirect;
+import dev.mortise.lock.redis.internal.connection.Failures;
+import dev.mortise.lock.redis.internal.connection.Script;
+import dev.mortise.lock.redis.internal.connection.TimedConnection;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;

@@ -2,6 +2,8 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redis.internal.connection.Failures;
+import dev.mortise.lock.redis.internal.connection.TimedConnection;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;

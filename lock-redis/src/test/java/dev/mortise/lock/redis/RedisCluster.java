@@ -3,6 +3,7 @@ package dev.mortise.lock.redis;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.redis.internal.connection.SlotMap;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.Fault;

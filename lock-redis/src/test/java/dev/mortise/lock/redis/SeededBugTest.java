@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Seeds;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.LockTck;

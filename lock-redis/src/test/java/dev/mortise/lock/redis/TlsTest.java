@@ -7,6 +7,7 @@ import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.TlsSuite;
+import dev.mortise.lock.redis.internal.connection.SlotMap;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.time.Duration;
 import java.util.HashSet;
@@ -21,7 +21,7 @@ import redis.clients.jedis.util.JedisClusterCRC16;
  * The application's {@code JedisCluster} or {@code RedisClusterClient}. These expose their pools but not their slot
  * map, which renewals need to send one pipeline per master.
  */
-final class ApplicationCluster implements Servers {
+public final class ApplicationCluster implements Servers {
     private final UnifiedJedis client;
     private final Supplier<Map<String, ConnectionPool>> pools;
 
@@ -32,7 +32,7 @@ final class ApplicationCluster implements Servers {
     private final Seeds seeds = Seeds.ofCluster(List.of());
     private volatile @Nullable SlotMap slots;
 
-    ApplicationCluster(
+    public ApplicationCluster(
             UnifiedJedis client,
             Supplier<Map<String, ConnectionPool>> pools,
             UnaryOperator<String> keyOf,

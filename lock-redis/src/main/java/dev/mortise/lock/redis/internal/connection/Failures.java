@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.Locale;
@@ -10,7 +10,7 @@ import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 
 /** Maps Jedis errors and Redis error replies to {@link StoreFailure}. */
-final class Failures {
+public final class Failures {
 
     /**
      * Errors that say that nothing was done. Servers before 7.0 put the errors of commands in scripts behind other words
@@ -37,7 +37,7 @@ final class Failures {
 
     private Failures() {}
 
-    static boolean isDemoted(JedisDataException error) {
+    public static boolean isDemoted(JedisDataException error) {
         return DEMOTED.contains(code(error));
     }
 
@@ -83,7 +83,7 @@ final class Failures {
     }
 
     /** The code of an error that did nothing, or an empty text. */
-    static String code(JedisDataException error) {
+    public static String code(JedisDataException error) {
         String message = String.valueOf(error.getMessage());
         Matcher matcher = REFUSED.matcher(message);
         if (matcher.find()) {
@@ -97,7 +97,7 @@ final class Failures {
     }
 
     /** The server answered with an error. */
-    static StoreFailure answered(JedisDataException error) {
+    public static StoreFailure answered(JedisDataException error) {
         String what = String.valueOf(error.getMessage());
         if (what.startsWith("DENIED")) {
             return new StoreFailure(

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
@@ -18,7 +18,7 @@ import redis.clients.jedis.providers.SentineledConnectionProvider;
  * The master behind {@code redis+sentinel://}. Jedis follows {@code +switch-master}. It cannot be told to ask again
  * after a missed message, so a provider that points to the wrong server is replaced.
  */
-final class SentinelServers implements Servers {
+public final class SentinelServers implements Servers {
     private final String name;
     private final Seeds sentinels;
     private final ClientConfig masterConfig;
@@ -26,7 +26,8 @@ final class SentinelServers implements Servers {
     private volatile @Nullable Provider provider;
     private volatile boolean closed;
 
-    SentinelServers(String name, List<HostAndPort> sentinels, ClientConfig masterConfig, ClientConfig sentinelConfig) {
+    public SentinelServers(
+            String name, List<HostAndPort> sentinels, ClientConfig masterConfig, ClientConfig sentinelConfig) {
         this.name = name;
         this.sentinels = new Seeds(
                 sentinels,

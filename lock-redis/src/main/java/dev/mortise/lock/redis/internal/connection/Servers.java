@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.util.LinkedHashSet;
 import java.util.Set;
@@ -10,7 +10,7 @@ import redis.clients.jedis.HostAndPort;
  * A deployment as Jedis sees it: its pools and its topology. Thread-safe. The methods that may block have no time
  * limit, so they run in the {@link BackgroundTasks}.
  */
-interface Servers extends AutoCloseable {
+public interface Servers extends AutoCloseable {
     /** The master of a slot, as far as it is known. Does not block. */
     @Nullable
     HostAndPort master(int slot);

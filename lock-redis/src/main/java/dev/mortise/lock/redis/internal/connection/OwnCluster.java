@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.util.Collection;
 import java.util.List;
@@ -17,7 +17,7 @@ import redis.clients.jedis.providers.ClusterConnectionProvider;
  * The Cluster behind {@code redis+cluster://}. It hands Jedis a server that responds, because Jedis would spend a whole
  * timeout on each seed that hangs. From the first slot map that Jedis would reject, it routes by a {@link SlotMap}.
  */
-final class OwnCluster implements Servers {
+public final class OwnCluster implements Servers {
     private final Seeds seeds;
     private final ClientConfig config;
     private final ClientConfig seedConfig;
@@ -26,7 +26,7 @@ final class OwnCluster implements Servers {
     private volatile @Nullable ClusterServers jedis;
     private volatile boolean closed;
 
-    OwnCluster(List<HostAndPort> seeds, ClientConfig config) {
+    public OwnCluster(List<HostAndPort> seeds, ClientConfig config) {
         this.seeds = Seeds.ofCluster(seeds);
         this.config = config;
         seedConfig = config.forSeeds(seeds.size());

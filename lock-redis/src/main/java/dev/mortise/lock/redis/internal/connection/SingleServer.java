@@ -1,15 +1,15 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import redis.clients.jedis.Connection;
 import redis.clients.jedis.ConnectionPool;
 import redis.clients.jedis.HostAndPort;
 
 /** The pool behind {@code redis://}. Each new connection resolves the host name again. */
-final class SingleServer implements Servers {
+public final class SingleServer implements Servers {
     private final HostAndPort address;
     private final ConnectionPool pool;
 
-    SingleServer(HostAndPort address, ClientConfig config) {
+    public SingleServer(HostAndPort address, ClientConfig config) {
         this.address = address;
         pool = new ConnectionPool(address, config, ClientConfig.pool());
     }

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.Connection;
@@ -7,7 +7,7 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.providers.ClusterConnectionProvider;
 
 /** A Cluster behind a Jedis {@link ClusterConnectionProvider}, which keeps the slot map and the pools. */
-record ClusterServers(ClusterConnectionProvider provider) implements Servers {
+public record ClusterServers(ClusterConnectionProvider provider) implements Servers {
     @Override
     public @Nullable HostAndPort master(int slot) {
         return provider.getNode(slot);

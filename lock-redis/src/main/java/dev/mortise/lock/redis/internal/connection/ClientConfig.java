@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.io.IOException;
 import java.net.SocketTimeoutException;
@@ -21,7 +21,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
  * How Jedis connects for a URI. A new connection sends only {@code AUTH} and {@code SELECT}, and these only if needed:
  * some proxies close the connection at {@code HELLO} or {@code CLIENT}.
  */
-final class ClientConfig implements JedisClientConfig {
+public final class ClientConfig implements JedisClientConfig {
     private static final ThreadLocal<Boolean> IDLE_ONLY = new ThreadLocal<>();
 
     private final @Nullable String user;
@@ -36,7 +36,7 @@ final class ClientConfig implements JedisClientConfig {
      * @param timeout the caller's limit; those of Jedis are shorter, so that the caller learns the cause
      * @param defaultHost replaces the empty host that the only node of a Cluster announces
      */
-    ClientConfig(
+    public ClientConfig(
             @Nullable String user,
             Supplier<Optional<String>> password,
             int database,

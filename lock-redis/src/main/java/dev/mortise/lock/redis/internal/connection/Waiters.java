@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import java.lang.System.Logger;
@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * joins the server's queue only with an acknowledged subscription. It retries when the connection breaks, when the
  * subscription is restored, when the holder's lease should end, and otherwise every few seconds.
  */
-final class Waiters {
+public final class Waiters {
     private static final Logger LOG = System.getLogger(Waiters.class.getName());
 
     /** How long a subscription is kept for the next waiter of the name. */
@@ -65,9 +65,9 @@ final class Waiters {
     private boolean closed;
 
     /** In nanoseconds. Tests lengthen it, so that a poll cannot hide a lost notification. */
-    volatile long pollInterval = POLL;
+    public volatile long pollInterval = POLL;
 
-    Waiters(String prefix) {
+    public Waiters(String prefix) {
         ownChannel = prefix + ":to:" + self;
     }
 
@@ -110,7 +110,7 @@ final class Waiters {
     }
 
     /** One waiting acquire. */
-    static final class Waiter {
+    public static final class Waiter {
         private final Topic topic;
         private final String owner;
 
@@ -132,7 +132,7 @@ final class Waiters {
     }
 
     /** Adds a waiter, which must {@link #leave}. */
-    Waiter join(String channel, String owner) {
+    public Waiter join(String channel, String owner) {
         mutex.lock();
         try {
             Waiter waiter = new Waiter(topics.computeIfAbsent(channel, Topic::new), owner);
@@ -145,8 +145,7 @@ final class Waiters {
     }
 
     /** Like {@link #join}, but returns null unless the channel is already subscribed. */
-    @Nullable
-    Waiter joinIfSubscribed(String channel, String owner) {
+    public @Nullable Waiter joinIfSubscribed(String channel, String owner) {
         mutex.lock();
         try {
             return isSubscribed(channel) ? join(channel, owner) : null;
@@ -155,7 +154,7 @@ final class Waiters {
         }
     }
 
-    void leave(Waiter waiter) {
+    public void leave(Waiter waiter) {
         mutex.lock();
         try {
             Topic topic = waiter.topic;
@@ -173,7 +172,7 @@ final class Waiters {
         }
     }
 
-    boolean isSubscribed(String channel) {
+    public boolean isSubscribed(String channel) {
         mutex.lock();
         try {
             Topic topic = topics.get(channel);
@@ -203,8 +202,7 @@ final class Waiters {
      *
      * @return the waiter's entry for the server's queue, {@code client:request}; null without a subscription
      */
-    @Nullable
-    String beginRequest(Waiter waiter) {
+    public @Nullable String beginRequest(Waiter waiter) {
         mutex.lock();
         try {
             waiter.request = ++requests;
@@ -221,7 +219,7 @@ final class Waiters {
      *
      * @return the token of the grant, or 0
      */
-    long await(Waiter waiter, Deadline wait, long nanos) throws InterruptedException {
+    public long await(Waiter waiter, Deadline wait, long nanos) throws InterruptedException {
         mutex.lock();
         try {
             long poll = byOwner.size() > 1 ? 2 * pollInterval : pollInterval;
@@ -241,7 +239,7 @@ final class Waiters {
         }
     }
 
-    boolean isClosed() {
+    public boolean isClosed() {
         mutex.lock();
         try {
             return closed;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
@@ -23,13 +23,13 @@ import redis.clients.jedis.exceptions.JedisNoScriptException;
  * One loan of a Jedis connection, with a deadline for each exchange that the {@link Watchdog} enforces. For one thread at
  * a time, except that any thread may kill it.
  */
-final class TimedConnection {
+public final class TimedConnection {
     private static final Logger LOG = System.getLogger(TimedConnection.class.getName());
     private static final long NONE = 0;
     private static final long KILLED = 2;
     private static final long RETURNED = 4;
 
-    final HostAndPort server;
+    public final HostAndPort server;
 
     /** Whether the requests follow an {@code ASK}. ASKING is valid for one request, so it precedes each. */
     boolean asking;
@@ -107,7 +107,7 @@ final class TimedConnection {
      * @return one reply per request; an error reply is a {@link JedisDataException} in the list
      * @throws JedisConnectionException if not all replies came; the link is then unusable
      */
-    List<Object> exchange(Deadline wait, List<CommandArguments> requests) {
+    public List<Object> exchange(Deadline wait, List<CommandArguments> requests) {
         long left = wait.left();
         if (left <= 0) {
             throw new JedisConnectionException("no time is left for the request");
@@ -145,7 +145,7 @@ final class TimedConnection {
     }
 
     /** The same for one request; an error that the server answered is thrown. */
-    Object exchange(Deadline wait, CommandArguments request) {
+    public Object exchange(Deadline wait, CommandArguments request) {
         Object answer = exchange(wait, List.of(request)).get(0);
         if (answer instanceof JedisDataException e) {
             throw e;
@@ -154,7 +154,7 @@ final class TimedConnection {
     }
 
     /** By its digest, and by its text where the server does not have it. An error that it answers is thrown. */
-    Object run(Deadline wait, Script script, List<String> keys, List<String> arguments) {
+    public Object run(Deadline wait, Script script, List<String> keys, List<String> arguments) {
         try {
             return exchange(wait, script.run(keys, arguments));
         } catch (JedisNoScriptException e) {

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
@@ -28,24 +28,24 @@ import redis.clients.jedis.exceptions.JedisRedirectionException;
  * Runs calls on the connections of {@link Servers}, each within its deadline. Unlike the command executors of Jedis, it
  * retries a request only if it was not sent, or if the reply says that nothing was done. Thread-safe.
  */
-final class Connections implements AutoCloseable {
+public final class Connections implements AutoCloseable {
     private static final Logger LOG = System.getLogger(Connections.class.getName());
 
     /** Each kind of call has its own limit per server, so that a release never waits for acquires that hang. */
-    enum Lane {
+    public enum Lane {
         ACQUIRES,
         RENEWALS,
         OTHERS
     }
 
     /** What a call does with its connection. */
-    interface Exchange<T> {
+    public interface Exchange<T> {
         T on(TimedConnection connection, Deadline wait) throws StoreFailure, InterruptedException;
     }
 
     /** The target of a Cluster's {@code MOVED} or {@code ASK}. */
-    record Redirect(HostAndPort server, boolean asking) {
-        static Redirect of(JedisRedirectionException reply) {
+    public record Redirect(HostAndPort server, boolean asking) {
+        public static Redirect of(JedisRedirectionException reply) {
             return new Redirect(reply.getTargetNode(), reply instanceof JedisAskDataException);
         }
 
@@ -81,7 +81,7 @@ final class Connections implements AutoCloseable {
     /**
      * @param config null if the pools are the application's
      */
-    Connections(Servers servers, @Nullable ClientConfig config, Duration callTimeout) {
+    public Connections(Servers servers, @Nullable ClientConfig config, Duration callTimeout) {
         this.servers = servers;
         this.callTimeout = callTimeout;
         watchdog = new Watchdog(callTimeout);
@@ -89,16 +89,16 @@ final class Connections implements AutoCloseable {
     }
 
     /** See {@link Watchdog#start}. */
-    void start(Runnable chore) {
+    public void start(Runnable chore) {
         watchdog.start(chore);
     }
 
-    BackgroundTasks background() {
+    public BackgroundTasks background() {
         return background;
     }
 
     /** Reads the topology for the first time, and returns the masters. */
-    Set<HostAndPort> discover(Deadline wait) throws StoreFailure, InterruptedException {
+    public Set<HostAndPort> discover(Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return background.call(
                     wait,
@@ -112,13 +112,12 @@ final class Connections implements AutoCloseable {
         }
     }
 
-    @Nullable
-    HostAndPort master(int slot) {
+    public @Nullable HostAndPort master(int slot) {
         return servers.master(slot);
     }
 
     /** One slot per master, by a fresh topology: a request without a key is never redirected. */
-    List<Integer> slotOfEachMaster(Deadline wait) throws InterruptedException {
+    public List<Integer> slotOfEachMaster(Deadline wait) throws InterruptedException {
         if (!servers.isCluster()) {
             return List.of(0);
         }
@@ -135,7 +134,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** A call within the call timeout that continues through interrupts. */
-    <T> T callUninterruptibly(String store, String tried, int slot, Exchange<T> exchange) {
+    public <T> T callUninterruptibly(String store, String tried, int slot, Exchange<T> exchange) {
         try (Deadline wait = Deadline.uninterruptible(callTimeout)) {
             return call(Lane.OTHERS, slot, null, wait, exchange);
         } catch (StoreFailure e) {
@@ -151,7 +150,7 @@ final class Connections implements AutoCloseable {
      * @param first where an earlier reply redirected the request, or null
      * @throws StoreFailure if there was no usable reply
      */
-    <T> T call(Lane lane, int slot, @Nullable Redirect first, Deadline wait, Exchange<T> exchange)
+    public <T> T call(Lane lane, int slot, @Nullable Redirect first, Deadline wait, Exchange<T> exchange)
             throws StoreFailure, InterruptedException {
         Redirect next = first;
         StoreFailure earlier = null;
@@ -247,7 +246,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** Starts a topology refresh, unless one is in progress or has just started. A failure keeps the old topology. */
-    synchronized CompletableFuture<?> refresh(@Nullable HostAndPort suspect) {
+    public synchronized CompletableFuture<?> refresh(@Nullable HostAndPort suspect) {
         long now = System.nanoTime();
         if (refresh.isDone() && now - nextRefresh >= 0 && servers.canFailOver()) {
             nextRefresh = now + PAUSE;
@@ -282,7 +281,7 @@ final class Connections implements AutoCloseable {
     }
 
     /** Borrows a connection for exclusive use, until {@link #giveBack}. */
-    TimedConnection borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
+    public TimedConnection borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return borrowing.borrow(server, wait);
         } catch (JedisException e) {
@@ -290,7 +289,7 @@ final class Connections implements AutoCloseable {
         }
     }
 
-    void giveBack(TimedConnection connection) {
+    public void giveBack(TimedConnection connection) {
         borrowing.giveBack(connection);
     }
 

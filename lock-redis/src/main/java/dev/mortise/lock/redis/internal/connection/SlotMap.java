@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.util.Arrays;
 import java.util.HashSet;
@@ -8,8 +8,8 @@ import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.HostAndPort;
 
 /** A reply to {@code CLUSTER SLOTS}, for the cases in which the map of Jedis is not available. Immutable. */
-final class SlotMap {
-    static final int SLOTS = 16384;
+public final class SlotMap {
+    public static final int SLOTS = 16384;
 
     private final @Nullable HostAndPort[] bySlot = new HostAndPort[SLOTS];
     private final Set<HostAndPort> masters = new HashSet<>();

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.LockStoreException;
 import java.io.IOException;
@@ -9,11 +9,11 @@ import java.util.Properties;
 import org.jspecify.annotations.Nullable;
 
 /** Refuses a Jedis that this module does not support. It must not refer to Jedis classes, which may be missing. */
-final class JedisVersion {
+public final class JedisVersion {
     private JedisVersion() {}
 
     /** Accepts a repackaged Jedis that has lost its version. */
-    static void require(String store) {
+    public static void require(String store) {
         String version = version();
         if (version != null && !version.matches("[678]\\..*")) {
             throw LockStoreException.permanentFailure(

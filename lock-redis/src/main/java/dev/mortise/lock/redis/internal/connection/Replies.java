@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
@@ -6,10 +6,10 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 
 /** Decodes the replies of the Lua scripts. */
-final class Replies {
+public final class Replies {
     private Replies() {}
 
-    static long token(Object answer, String tried) throws StoreFailure {
+    public static long token(Object answer, String tried) throws StoreFailure {
         if (answer instanceof byte[] text) {
             return Long.parseLong(text(text));
         }
@@ -23,7 +23,7 @@ final class Replies {
         };
     }
 
-    static StoreFailure otherFormat(String value) {
+    public static StoreFailure otherFormat(String value) {
         String shown = Claim.printable(value.length() > 20 ? value.substring(0, 20) + "..." : value);
         return new StoreFailure(
                 "the data stored for this name is not in format 1, the only format this client supports: " + shown,
@@ -32,7 +32,7 @@ final class Replies {
                 null);
     }
 
-    static String text(Object bytes) {
+    public static String text(Object bytes) {
         return bytes instanceof byte[] b ? new String(b, StandardCharsets.UTF_8) : String.valueOf(bytes);
     }
 }

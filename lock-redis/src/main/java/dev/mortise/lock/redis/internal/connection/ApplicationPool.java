@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.time.Duration;
 import java.util.NoSuchElementException;
@@ -11,7 +11,7 @@ import redis.clients.jedis.providers.ConnectionProvider;
 import redis.clients.jedis.util.Pool;
 
 /** The one server that the application's pool or provider currently connects to. */
-final class ApplicationPool implements Servers {
+public final class ApplicationPool implements Servers {
     private static final HostAndPort SERVER = new HostAndPort("the server of the application's client", 0) {
         private static final long serialVersionUID = 1;
 
@@ -25,13 +25,13 @@ final class ApplicationPool implements Servers {
     private final Runnable closeIdle;
     private final boolean canFailOver;
 
-    ApplicationPool(Pool<Connection> pool, Duration callTimeout) {
+    public ApplicationPool(Pool<Connection> pool, Duration callTimeout) {
         borrow = () -> borrow(pool, callTimeout);
         closeIdle = pool::clear;
         canFailOver = false;
     }
 
-    ApplicationPool(ConnectionProvider provider) {
+    public ApplicationPool(ConnectionProvider provider) {
         borrow = provider::getConnection;
         closeIdle = () -> closeIdle(provider);
         canFailOver = true;

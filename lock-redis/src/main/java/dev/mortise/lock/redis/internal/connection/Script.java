@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -16,7 +16,7 @@ import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Protocol;
 
 /** The steps that the server takes in one go: Lua, in the {@code .lua} files beside this class, which say what they do. */
-enum Script {
+public enum Script {
     ACQUIRE,
     RENEW,
     RELEASE,
@@ -32,7 +32,7 @@ enum Script {
 
     Script() {
         String file = name().toLowerCase(Locale.ROOT) + ".lua";
-        try (InputStream in = Script.class.getResourceAsStream(file)) {
+        try (InputStream in = Script.class.getResourceAsStream("/dev/mortise/lock/redis/" + file)) {
             byte[] bytes = Objects.requireNonNull(in, file).readAllBytes();
             text = new String(bytes, StandardCharsets.UTF_8);
             digest = HexFormat.of().formatHex(MessageDigest.getInstance("SHA-1").digest(bytes));
@@ -60,12 +60,12 @@ enum Script {
     }
 
     /** A run of it by its digest, which is short, and which a server that does not have it answers with NOSCRIPT. */
-    CommandArguments run(List<String> keys, List<String> arguments) {
+    public CommandArguments run(List<String> keys, List<String> arguments) {
         return request(Protocol.Command.EVALSHA, digest, keys, arguments);
     }
 
     /** The same with its text, after which the server has it. */
-    CommandArguments runByText(List<String> keys, List<String> arguments) {
+    public CommandArguments runByText(List<String> keys, List<String> arguments) {
         return request(Protocol.Command.EVAL, text, keys, arguments);
     }
 

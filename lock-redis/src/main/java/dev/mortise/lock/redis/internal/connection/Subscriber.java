@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
@@ -23,7 +23,7 @@ import redis.clients.jedis.exceptions.JedisException;
  * The one pub/sub connection that delivers release notifications to a client's {@link Waiters}. It opens for the first
  * waiter, and closes a few seconds after the last one leaves. Thread-safe.
  */
-final class Subscriber {
+public final class Subscriber {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
     /** How long a connection with waiters may be silent before it is checked. */
@@ -50,7 +50,7 @@ final class Subscriber {
     /** Whether the server's refusal to subscribe was logged. */
     private volatile boolean told;
 
-    Subscriber(Connections servers, Waiters waiters, long callTimeout) {
+    public Subscriber(Connections servers, Waiters waiters, long callTimeout) {
         this.servers = servers;
         this.waiters = waiters;
         this.callTimeout = callTimeout;
@@ -58,14 +58,14 @@ final class Subscriber {
     }
 
     /** Subscribes to the waiter's channel. Returns false if the connection fails or the deadline passes first. */
-    boolean subscribe(Waiters.Waiter waiter, Deadline wait) throws InterruptedException {
+    public boolean subscribe(Waiters.Waiter waiter, Deadline wait) throws InterruptedException {
         start();
         send();
         return waiters.awaitSubscribed(waiter, wait);
     }
 
     /** Closes the waiters, and then the connection. */
-    void close(Duration grace) {
+    public void close(Duration grace) {
         waiters.close(grace);
         Session current;
         mutex.lock();
@@ -303,7 +303,7 @@ final class Subscriber {
     }
 
     /** Starts the periodic work that is due, in the background. Does not block. */
-    void maintain() {
+    public void maintain() {
         Runnable due = chore(System.nanoTime());
         if (due == null) {
             return;

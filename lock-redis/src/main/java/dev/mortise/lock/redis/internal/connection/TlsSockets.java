@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.internal.TlsOptions;
@@ -13,11 +13,11 @@ import javax.net.ssl.SSLSocketFactory;
  * Layers TLS over the sockets of Jedis. It verifies the host name, which Jedis 6 does not, and completes the handshake
  * at once, so that its failure can be told from that of a request.
  */
-final class TlsSockets extends SSLSocketFactory {
+public final class TlsSockets extends SSLSocketFactory {
     private final SSLSocketFactory factory;
     private final TlsFailures failures;
 
-    TlsSockets(TlsOptions options) {
+    public TlsSockets(TlsOptions options) {
         factory = options.socketFactory();
         failures = new TlsFailures(options.identity().isPresent(), "redis:// or tls=false");
     }

@@ -1,4 +1,4 @@
-package dev.mortise.lock.redis;
+package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
@@ -14,10 +14,10 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisException;
 
 /** Runs work that has no time limit, such as a host lookup or a wait for a pool, away from the caller's thread. */
-final class BackgroundTasks implements AutoCloseable {
+public final class BackgroundTasks implements AutoCloseable {
     private final ExecutorService threads = Threads.cachedPool("mortise-redis-connect");
 
-    <T> CompletableFuture<T> start(Supplier<T> work) throws StoreFailure {
+    public <T> CompletableFuture<T> start(Supplier<T> work) throws StoreFailure {
         try {
             return CompletableFuture.supplyAsync(work, threads);
         } catch (RejectedExecutionException e) {
@@ -54,13 +54,13 @@ final class BackgroundTasks implements AutoCloseable {
     }
 
     /** Returns false at the deadline, or after a close. */
-    boolean await(CompletableFuture<?> work, Deadline wait) throws InterruptedException {
+    public boolean await(CompletableFuture<?> work, Deadline wait) throws InterruptedException {
         CountDownLatch done = new CountDownLatch(1);
         var unused = work.whenComplete((result, failure) -> done.countDown());
         return wait.await(done::await, this::isClosed);
     }
 
-    boolean isClosed() {
+    public boolean isClosed() {
         return threads.isShutdown();
     }
 
