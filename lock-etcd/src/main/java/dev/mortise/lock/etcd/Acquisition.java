@@ -1,5 +1,9 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.Failures;
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;

@@ -1,5 +1,7 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;

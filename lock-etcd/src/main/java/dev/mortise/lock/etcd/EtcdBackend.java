@@ -1,5 +1,8 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Requests;
+import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.etcd.internal.transport.JetcdTransport;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TokenEpochs;

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.JetcdTransport;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import io.etcd.jetcd.Client;

@@ -1,5 +1,8 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Connections;
+import dev.mortise.lock.etcd.internal.transport.GrpcTransport;
+import dev.mortise.lock.etcd.internal.transport.Login;
 import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;

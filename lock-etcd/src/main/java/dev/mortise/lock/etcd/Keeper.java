@@ -1,6 +1,10 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Call;
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Requests;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;

@@ -1,5 +1,7 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Failures;
+import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;

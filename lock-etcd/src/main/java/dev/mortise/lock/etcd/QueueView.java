@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;
 import java.util.Comparator;

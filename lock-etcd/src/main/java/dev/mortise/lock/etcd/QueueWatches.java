@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.KeyWatch;
 import dev.mortise.lock.internal.Deadline;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

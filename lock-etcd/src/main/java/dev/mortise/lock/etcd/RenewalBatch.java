@@ -1,8 +1,13 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.etcd.SharedLease.KeepAlive;
-import dev.mortise.lock.etcd.Transport.Result;
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Call;
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.Failures;
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Requests;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;

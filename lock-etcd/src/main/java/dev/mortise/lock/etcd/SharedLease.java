@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Nanos;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;

@@ -1,5 +1,7 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.KeyRange;
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.Optional;

@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.ClockShim;
+import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;

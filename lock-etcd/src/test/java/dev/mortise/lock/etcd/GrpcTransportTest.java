@@ -1,6 +1,10 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.etcd.internal.transport.Connections;
+import dev.mortise.lock.etcd.internal.transport.GrpcTransport;
+import dev.mortise.lock.etcd.internal.transport.Login;
+import dev.mortise.lock.etcd.internal.transport.Transport;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -8,6 +8,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;

@@ -8,6 +8,8 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -1,7 +1,13 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.Transport.Result;
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Connections;
+import dev.mortise.lock.etcd.internal.transport.Failures;
+import dev.mortise.lock.etcd.internal.transport.GrpcTransport;
+import dev.mortise.lock.etcd.internal.transport.KeyWatch;
+import dev.mortise.lock.etcd.internal.transport.Login;
+import dev.mortise.lock.etcd.internal.transport.Transport;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.spi.BackendContext;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;

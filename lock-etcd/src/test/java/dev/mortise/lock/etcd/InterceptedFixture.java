@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.spi.BackendContext;
 import java.time.Duration;
 import java.util.List;

@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.etcd.internal.transport.Ops;
+import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;

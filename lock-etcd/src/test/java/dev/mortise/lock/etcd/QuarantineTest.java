@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.etcd.internal.transport.Failures;
+import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import io.etcd.jetcd.api.TxnRequest;

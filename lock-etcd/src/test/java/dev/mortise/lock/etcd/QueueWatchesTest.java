@@ -3,6 +3,8 @@ package dev.mortise.lock.etcd;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.etcd.QueueWatches.Place;
+import dev.mortise.lock.etcd.internal.transport.Entry;
+import dev.mortise.lock.etcd.internal.transport.KeyWatch;
 import dev.mortise.lock.internal.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.TlsOptions;
 import io.etcd.jetcd.api.MaintenanceGrpc;
@@ -34,7 +34,7 @@ import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** One gRPC channel per server on a single event loop, and the choice of the server in use. Thread-safe. */
-final class Connections {
+public final class Connections {
 
     private static final Metadata.Key<String> TOKEN = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
@@ -59,7 +59,7 @@ final class Connections {
     record Server(String shown, ManagedChannel channel) {}
 
     /** Where a server is. */
-    record Address(String host, int port) {
+    public record Address(String host, int port) {
         @Override
         public String toString() {
             return (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;
@@ -72,7 +72,7 @@ final class Connections {
      * @param shown the store as people know it
      * @param tls null for none
      */
-    Connections(String shown, List<Address> addresses, @Nullable TlsOptions tls, Duration callTimeout) {
+    public Connections(String shown, List<Address> addresses, @Nullable TlsOptions tls, Duration callTimeout) {
 
         this.shown = shown;
 

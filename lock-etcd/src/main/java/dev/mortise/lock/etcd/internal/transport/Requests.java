@@ -1,7 +1,7 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.etcd.Transport.Result;
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.RangeRequest;
@@ -14,42 +14,42 @@ import java.util.List;
  *
  * @param resendAfter the nanoseconds without a response after which a request is resent
  */
-record Requests(Transport transport, long resendAfter) {
+public record Requests(Transport transport, long resendAfter) {
 
     /** Operations per transaction. etcd allows 128 by default. */
-    static final int BATCH = 100;
+    public static final int BATCH = 100;
 
-    Call<Result> txn(TxnRequest.Builder request) {
+    public Call<Result> txn(TxnRequest.Builder request) {
         TxnRequest built = request.build();
         return new Call<>(transport, resendAfter, () -> transport.txn(built));
     }
 
     /** A transaction without conditions. */
-    Call<Result> txn(List<RequestOp> operations) {
+    public Call<Result> txn(List<RequestOp> operations) {
         return txn(TxnRequest.newBuilder().addAllSuccess(operations));
     }
 
-    List<Entry> read(RangeRequest.Builder range, Deadline limit) throws StoreFailure, InterruptedException {
+    public List<Entry> read(RangeRequest.Builder range, Deadline limit) throws StoreFailure, InterruptedException {
         return txn(List.of(Ops.get(range))).await(limit).reads().get(0);
     }
 
-    Call<Ttl> grant(long seconds) {
+    public Call<Ttl> grant(long seconds) {
         return new Call<>(transport, resendAfter, () -> transport.grant(seconds));
     }
 
-    Call<Ttl> keepAlive(long lease) {
+    public Call<Ttl> keepAlive(long lease) {
         return new Call<>(transport, resendAfter, () -> transport.keepAlive(lease));
     }
 
-    Call<Ttl> timeToLive(long lease) {
+    public Call<Ttl> timeToLive(long lease) {
         return new Call<>(transport, resendAfter, () -> transport.timeToLive(lease));
     }
 
-    Call<List<String>> keysOf(long lease) {
+    public Call<List<String>> keysOf(long lease) {
         return new Call<>(transport, resendAfter, () -> transport.keysOf(lease));
     }
 
-    String shown() {
+    public String shown() {
         return transport.shown();
     }
 }

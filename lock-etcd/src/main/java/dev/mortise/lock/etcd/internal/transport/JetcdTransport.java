@@ -1,7 +1,7 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.etcd.Transport.Result;
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.ByteSequence;
@@ -29,8 +29,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Sends requests through the application's jetcd client, which chooses the server and logs in. */
-final class JetcdTransport implements Transport {
-    static final String SHOWN = "etcd by the application's jetcd client";
+public final class JetcdTransport implements Transport {
+    public static final String SHOWN = "etcd by the application's jetcd client";
 
     /** Enough requests for jetcd's round robin to reach every member. */
     private static final int PROBES = 9;
@@ -43,7 +43,7 @@ final class JetcdTransport implements Transport {
     private final String prefix;
     private final long resendAfter;
 
-    JetcdTransport(Client client, String prefix, long resendAfter) {
+    public JetcdTransport(Client client, String prefix, long resendAfter) {
         this.resendAfter = resendAfter;
         this.client = client;
         this.prefix = prefix;
@@ -156,7 +156,7 @@ final class JetcdTransport implements Transport {
     }
 
     /** Waits for a response to a request that is not retried. */
-    static <T> T answer(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
+    public static <T> T answer(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             T response = limit.await(future);
             if (response == null) {

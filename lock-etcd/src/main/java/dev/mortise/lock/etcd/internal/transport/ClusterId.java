@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.concurrent.CompletionException;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
@@ -9,10 +9,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Maps gRPC statuses and etcd errors to {@link StoreFailure}. */
-final class Failures {
+public final class Failures {
 
     /** The type of connection, which determines the advice. */
-    enum Kind {
+    public enum Kind {
         PLAIN,
         SECURE,
         /** TLS, and this client has a certificate of its own to show. */
@@ -36,7 +36,7 @@ final class Failures {
     }
 
     /** The request named a lease that has ended. This attempt changed nothing. */
-    static final class LeaseGone extends StoreFailure {
+    public static final class LeaseGone extends StoreFailure {
         private static final long serialVersionUID = 1;
 
         LeaseGone(@Nullable Throwable cause) {
@@ -47,7 +47,7 @@ final class Failures {
     private Failures() {}
 
     /** A timeout, with the failure that preceded it, if any. */
-    static StoreFailure late(String server, boolean effect, @Nullable StoreFailure before) {
+    public static StoreFailure late(String server, boolean effect, @Nullable StoreFailure before) {
         String what = "no answer in time from " + server;
         if (before == null) {
             return StoreFailure.unavailable(
@@ -75,7 +75,7 @@ final class Failures {
      * @param sent whether it may have reached the server
      * @param kind of the connection
      */
-    static StoreFailure of(Throwable failure, String server, boolean sent, Kind kind) {
+    public static StoreFailure of(Throwable failure, String server, boolean sent, Kind kind) {
         Status status = Status.fromThrowable(failure);
         String said = status.getDescription() == null ? "" : status.getDescription();
         String lower = said.toLowerCase(Locale.ROOT);

@@ -1,6 +1,6 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.etcd.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.KV;
 import io.etcd.jetcd.KeyValue;

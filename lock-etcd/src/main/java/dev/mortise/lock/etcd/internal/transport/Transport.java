@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * Sends single requests to etcd. A future fails with a {@link StoreFailure}, and may never complete; {@link Call} adds
  * the timeout and the retries. A response from another {@linkplain ClusterId cluster} is a failure. Thread-safe.
  */
-interface Transport extends AutoCloseable {
+public interface Transport extends AutoCloseable {
 
     /**
      * The response to a transaction.

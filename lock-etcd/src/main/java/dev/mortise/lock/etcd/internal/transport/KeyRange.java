@@ -1,7 +1,7 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 /** The keys from {@link #start}, inclusive, to {@link #end}, exclusive. */
-interface KeyRange {
+public interface KeyRange {
     String start();
 
     String end();

@@ -1,6 +1,6 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.etcd.Connections.Server;
+import dev.mortise.lock.etcd.internal.transport.Connections.Server;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * The auth token of a client. All calls that find it stale share one login per server, because the password check is
  * slow. Thread-safe.
  */
-final class Login {
+public final class Login {
     private static final Logger LOG = System.getLogger(Login.class.getName());
 
     private static final long TIMEOUT_SECONDS = 10;
@@ -47,7 +47,7 @@ final class Login {
     private final @Nullable String user;
     private final Supplier<String> password;
 
-    Login(Connections connections, @Nullable String user, Supplier<String> password) {
+    public Login(Connections connections, @Nullable String user, Supplier<String> password) {
         this.connections = connections;
         this.user = user;
         this.password = password;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import com.google.protobuf.ByteString;
 import io.etcd.jetcd.api.Compare;
@@ -11,42 +11,42 @@ import java.util.List;
 import java.util.TreeSet;
 
 /** Builds the parts of a transaction. */
-final class Ops {
+public final class Ops {
     private Ops() {}
 
     static ByteString bytes(String text) {
         return ByteString.copyFromUtf8(text);
     }
 
-    static RangeRequest.Builder key(String key) {
+    public static RangeRequest.Builder key(String key) {
         return RangeRequest.newBuilder().setKey(bytes(key));
     }
 
-    static RangeRequest.Builder range(String start, String end) {
+    public static RangeRequest.Builder range(String start, String end) {
         return key(start).setRangeEnd(bytes(end));
     }
 
     /** The claim keys and markers of a name, oldest first. A limit of zero reads all. */
-    static RangeRequest.Builder oldest(KeyRange keys, int limit) {
+    public static RangeRequest.Builder oldest(KeyRange keys, int limit) {
         return range(keys.start(), keys.end())
                 .setSortTarget(RangeRequest.SortTarget.CREATE)
                 .setSortOrder(RangeRequest.SortOrder.ASCEND)
                 .setLimit(limit);
     }
 
-    static RangeRequest.Builder newest(KeyRange keys, int limit) {
+    public static RangeRequest.Builder newest(KeyRange keys, int limit) {
         return oldest(keys, limit).setSortOrder(RangeRequest.SortOrder.DESCEND);
     }
 
-    static RequestOp get(String key) {
+    public static RequestOp get(String key) {
         return get(key(key));
     }
 
-    static RequestOp get(RangeRequest.Builder range) {
+    public static RequestOp get(RangeRequest.Builder range) {
         return RequestOp.newBuilder().setRequestRange(range).build();
     }
 
-    static RequestOp put(String key, String value, long lease) {
+    public static RequestOp put(String key, String value, long lease) {
         return RequestOp.newBuilder()
                 .setRequestPut(PutRequest.newBuilder()
                         .setKey(bytes(key))
@@ -55,14 +55,14 @@ final class Ops {
                 .build();
     }
 
-    static RequestOp delete(String key) {
+    public static RequestOp delete(String key) {
         return RequestOp.newBuilder()
                 .setRequestDeleteRange(DeleteRangeRequest.newBuilder().setKey(bytes(key)))
                 .build();
     }
 
     /** Deletes a range, except for these ASCII keys in it. */
-    static List<RequestOp> deleteExcept(String start, String end, String... spared) {
+    public static List<RequestOp> deleteExcept(String start, String end, String... spared) {
         List<RequestOp> deletes = new ArrayList<>();
         String from = start;
         for (String key : new TreeSet<>(List.of(spared))) {
@@ -81,7 +81,7 @@ final class Ops {
     }
 
     /** False for an absent key. */
-    static Compare.Builder hasValue(String key, String value) {
+    public static Compare.Builder hasValue(String key, String value) {
         return Compare.newBuilder()
                 .setKey(bytes(key))
                 .setTarget(Compare.CompareTarget.VALUE)
@@ -89,11 +89,11 @@ final class Ops {
                 .setValue(bytes(value));
     }
 
-    static Compare.Builder absent(String key) {
+    public static Compare.Builder absent(String key) {
         return createdAt(key, 0);
     }
 
-    static Compare.Builder createdAt(String key, long revision) {
+    public static Compare.Builder createdAt(String key, long revision) {
         return Compare.newBuilder()
                 .setKey(bytes(key))
                 .setTarget(Compare.CompareTarget.CREATE)
@@ -102,17 +102,17 @@ final class Ops {
     }
 
     /** Also true of an absent key. */
-    static Compare.Builder createdBefore(String key, long revision) {
+    public static Compare.Builder createdBefore(String key, long revision) {
         return createdAt(key, revision).setResult(Compare.CompareResult.LESS);
     }
 
     /** Compares every key of the queue. Revision zero tests for an empty queue. */
-    static Compare.Builder allCreatedAt(KeyRange keys, long revision) {
+    public static Compare.Builder allCreatedAt(KeyRange keys, long revision) {
         return createdAt(keys.start(), revision).setRangeEnd(bytes(keys.end()));
     }
 
     /** Whether the key exists and was not written since its creation. */
-    static Compare.Builder unchanged(Entry entry) {
+    public static Compare.Builder unchanged(Entry entry) {
         return Compare.newBuilder()
                 .setKey(bytes(entry.key()))
                 .setTarget(Compare.CompareTarget.MOD)

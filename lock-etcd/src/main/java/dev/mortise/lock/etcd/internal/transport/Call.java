@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * One idempotent request, resent over another connection when it fails or gets no response. Earlier attempts stay
  * open, so a slow response still counts. One thread creates a call and must then await it.
  */
-final class Call<R> {
+public final class Call<R> {
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(5);
     private static final long LONGEST_PAUSE = TimeUnit.MILLISECONDS.toNanos(200);
 
@@ -43,15 +43,15 @@ final class Call<R> {
     }
 
     /** After {@link #await}: whether an attempt had no definite response, and so may take effect at any time. */
-    boolean leftUnanswered() {
+    public boolean leftUnanswered() {
         return unanswered;
     }
 
-    R await(Deadline limit) throws StoreFailure, InterruptedException {
+    public R await(Deadline limit) throws StoreFailure, InterruptedException {
         return await(limit, Integer.MAX_VALUE);
     }
 
-    R await(Deadline limit, int mostFailures) throws StoreFailure, InterruptedException {
+    public R await(Deadline limit, int mostFailures) throws StoreFailure, InterruptedException {
         try {
             while (true) {
                 if (transport.isClosed()) {

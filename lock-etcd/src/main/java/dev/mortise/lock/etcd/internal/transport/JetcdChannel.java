@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import io.etcd.jetcd.Client;
 import io.grpc.ConnectivityState;

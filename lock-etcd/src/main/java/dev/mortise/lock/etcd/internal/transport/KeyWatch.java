@@ -1,4 +1,4 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.Deadline;
 import java.util.concurrent.CompletableFuture;
@@ -7,10 +7,10 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 
 /** A watch for deleted keys. Thread-safe. */
-final class KeyWatch implements AutoCloseable {
+public final class KeyWatch implements AutoCloseable {
 
     /** Receives deletions in order, on the network thread. Must not block. */
-    interface Departures {
+    public interface Departures {
 
         /** Every deletion after this revision will be reported. */
         void begun(long revision);
@@ -25,11 +25,11 @@ final class KeyWatch implements AutoCloseable {
     private volatile boolean broken;
     private final Consumer<KeyWatch> onClose;
 
-    KeyWatch(Consumer<KeyWatch> onClose) {
+    public KeyWatch(Consumer<KeyWatch> onClose) {
         this.onClose = onClose;
     }
 
-    void begin() {
+    public void begin() {
         begun.complete(true);
     }
 
@@ -44,16 +44,16 @@ final class KeyWatch implements AutoCloseable {
     }
 
     /** Waits until the server has created the watch. Returns false if it has not. */
-    boolean begun(Deadline limit) throws InterruptedException {
+    public boolean begun(Deadline limit) throws InterruptedException {
         return get(begun, limit);
     }
 
     /** Waits for a deletion or the end of the watch. Returns false at the deadline. */
-    boolean await(Deadline limit) throws InterruptedException {
+    public boolean await(Deadline limit) throws InterruptedException {
         return get(fired, limit);
     }
 
-    boolean isBroken() {
+    public boolean isBroken() {
         return broken;
     }
 

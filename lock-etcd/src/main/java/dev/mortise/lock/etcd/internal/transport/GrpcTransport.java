@@ -1,9 +1,9 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
 import com.google.protobuf.ByteString;
-import dev.mortise.lock.etcd.Connections.Server;
-import dev.mortise.lock.etcd.Transport.Result;
-import dev.mortise.lock.etcd.Transport.Ttl;
+import dev.mortise.lock.etcd.internal.transport.Connections.Server;
+import dev.mortise.lock.etcd.internal.transport.Transport.Result;
+import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.KVGrpc;
@@ -32,7 +32,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Sends jetcd's generated messages over our own {@link Connections}. */
-final class GrpcTransport implements Transport {
+public final class GrpcTransport implements Transport {
 
     /** Guarded by this. */
     private @Nullable WatchStream watches;
@@ -42,7 +42,7 @@ final class GrpcTransport implements Transport {
     private final Login login;
     private final long resendAfter;
 
-    GrpcTransport(Connections connections, Login login, long resendAfter) {
+    public GrpcTransport(Connections connections, Login login, long resendAfter) {
         this.connections = connections;
         this.login = login;
         this.resendAfter = resendAfter;

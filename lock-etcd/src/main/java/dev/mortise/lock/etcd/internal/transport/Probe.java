@@ -1,6 +1,6 @@
-package dev.mortise.lock.etcd;
+package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.etcd.Connections.Server;
+import dev.mortise.lock.etcd.internal.transport.Connections.Server;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.MaintenanceGrpc;

@@ -1,0 +1,9 @@
+package dev.mortise.lock.etcd.internal.transport;
+
+/**
+ * A stored key.
+ *
+ * @param created its create revision
+ * @param lease its etcd lease; 0 for none
+ */
+public record Entry(String key, String value, long created, long lease) {}
