@@ -4,6 +4,8 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.zookeeper.internal.connection.Failures;
+import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.time.Duration;
 
 /**

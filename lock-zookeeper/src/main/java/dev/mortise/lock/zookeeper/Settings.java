@@ -4,6 +4,8 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 

@@ -13,7 +13,11 @@ import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
-import dev.mortise.lock.zookeeper.Session.Reply;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.Failures;
+import dev.mortise.lock.zookeeper.internal.connection.Session;
+import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
+import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Map;
@@ -31,7 +35,7 @@ import org.apache.zookeeper.data.Stat;
  * first node holds the lock, and its {@code czxid} is the claim's token.
  *
  * <p>This is the lock recipe from ZooKeeper's documentation, with four differences. The create and the listing are
- * pipelined. Only answered writes prove a session alive ({@link SessionProof}). Each claim expires independently of its
+ * pipelined. Only answered writes prove a session alive ({@code SessionProof}). Each claim expires independently of its
  * session. A node whose create got no response is found or deleted by its owner's name.
  */
 final class ZooKeeperBackend implements LockBackend, ServerVersions {

@@ -3,6 +3,8 @@ package dev.mortise.lock.zookeeper;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.CuratorSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;

@@ -8,6 +8,9 @@ import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.Hosts;
+import dev.mortise.lock.zookeeper.internal.connection.Rights;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -48,7 +51,8 @@ class SeededBugTest {
                     "zookeeper://mistaken",
                     new Connector(() -> followers, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
-                        ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+                        public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider)
+                                throws IOException {
                             return new Reads(hosts(), timeoutMillis, watcher, provider);
                         }
                     },

@@ -3,6 +3,7 @@ package dev.mortise.lock.zookeeper;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.zookeeper.internal.connection.VersionQuery;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;

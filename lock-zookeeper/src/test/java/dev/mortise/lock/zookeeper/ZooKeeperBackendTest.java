@@ -15,6 +15,9 @@ import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.Hosts;
+import dev.mortise.lock.zookeeper.internal.connection.Rights;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -518,7 +521,7 @@ class ZooKeeperBackendTest {
                 "troubled",
                 new Connector(quiet.server::connectString, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                     @Override
-                    ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+                    public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
                         return new Troubled(hosts(), timeoutMillis, watcher, provider, trouble);
                     }
                 },

@@ -8,6 +8,9 @@ import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
+import dev.mortise.lock.zookeeper.internal.connection.Hosts;
+import dev.mortise.lock.zookeeper.internal.connection.Rights;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
@@ -86,7 +89,8 @@ class ZooKeeperReadsTest {
                     new Connector(
                             () -> "127.0.0.1:" + way.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
-                        ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+                        public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider)
+                                throws IOException {
                             return new Told(hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
                         }
                     },

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import java.net.InetAddress;
@@ -16,7 +16,7 @@ import org.apache.zookeeper.client.HostProvider;
  * Chooses the next server for a handle. ZooKeeper's own provider sleeps a second per round, gives a hung server a
  * share of the session timeout, and cannot skip a server. Used by the handle's send thread.
  */
-final class Hosts implements HostProvider {
+public final class Hosts implements HostProvider {
     private static final long ROUND_PAUSE_MILLIS = 100;
 
     interface Listener {

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.spi.BackendContext;
 import java.io.IOException;
@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * One ZooKeeper session and its requests. They are sent in order, and complete on the session's event thread, which
  * must not block. Thread-safe.
  */
-final class Session {
+public final class Session {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     /**
@@ -35,23 +35,23 @@ final class Session {
      * @param sent when it was asked, before the send
      * @param path of a node that was made
      */
-    record Reply(
+    public record Reply(
             int code,
             long sent,
             @Nullable String path,
             @Nullable Stat stat,
             List<String> children,
             String data) {
-        boolean is(Code what) {
+        public boolean is(Code what) {
             return code == what.intValue();
         }
 
-        boolean isFine() {
+        public boolean isFine() {
             return code == Code.OK.intValue();
         }
 
         /** Whether a server has answered at all. */
-        boolean isAnswer() {
+        public boolean isAnswer() {
             return !is(Code.CONNECTIONLOSS)
                     && !is(Code.SESSIONEXPIRED)
                     && !is(Code.OPERATIONTIMEOUT)
@@ -60,7 +60,7 @@ final class Session {
         }
 
         /** As long as the outcome of a request is of no matter, it may be sent again. */
-        boolean isToBeSentAgain() {
+        public boolean isToBeSentAgain() {
             return is(Code.CONNECTIONLOSS) || is(Code.OPERATIONTIMEOUT) || is(Code.SESSIONMOVED);
         }
     }
@@ -89,7 +89,8 @@ final class Session {
      * @param lease of its claims, in nanoseconds
      * @param tau see {@link SessionProof}
      */
-    Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context) throws IOException {
+    public Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context)
+            throws IOException {
         this.lease = lease;
         ticker = context::nanoTime;
         rights = connector.rights();
@@ -101,11 +102,11 @@ final class Session {
         lastBeat = state.made();
     }
 
-    SessionState state() {
+    public SessionState state() {
         return state;
     }
 
-    SessionProof proof() {
+    public SessionProof proof() {
         return state.proof();
     }
 
@@ -114,7 +115,7 @@ final class Session {
     }
 
     /** The requested lease, cut to half of the session timeout that the servers granted. */
-    long grantedLease() {
+    public long grantedLease() {
         return Math.min(lease, proof().timeout() / 2);
     }
 
@@ -126,7 +127,7 @@ final class Session {
         return pathBytes.get();
     }
 
-    void removeUser(int bytes) {
+    public void removeUser(int bytes) {
         pathBytes.addAndGet(-bytes);
     }
 
@@ -135,7 +136,7 @@ final class Session {
     }
 
     /** Writes to a waiter's node if no write has proved the session lately. Does not wait for the response. */
-    void keepAlive(String path, byte[] data, long now) {
+    public void keepAlive(String path, byte[] data, long now) {
         // A slow response is no reason to write again on every tick.
         if (now - lastWrite > grantedLease() / 3 && now - lastBeat > grantedLease() / 12) {
             lastBeat = now;
@@ -180,7 +181,7 @@ final class Session {
     }
 
     /** An ephemeral node with the next number. */
-    CompletableFuture<Reply> create(String prefix, byte[] data) {
+    public CompletableFuture<Reply> create(String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
                 prefix,
@@ -193,7 +194,7 @@ final class Session {
     }
 
     /** The same, and the container for it, both or none. The answer has no {@link Stat}. */
-    CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data) {
+    public CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.multi(
                 List.of(
@@ -225,7 +226,7 @@ final class Session {
     }
 
     /** A node that stays. */
-    CompletableFuture<Reply> createRoot(String path, byte[] data) {
+    public CompletableFuture<Reply> createRoot(String path, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
                 path,
@@ -237,7 +238,7 @@ final class Session {
         return sent.reply;
     }
 
-    CompletableFuture<Reply> children(String path) {
+    public CompletableFuture<Reply> children(String path) {
         Sent sent = new Sent(false);
         handle.getChildren(
                 path,
@@ -248,14 +249,14 @@ final class Session {
         return sent.reply;
     }
 
-    CompletableFuture<Reply> exists(String path) {
+    public CompletableFuture<Reply> exists(String path) {
         Sent sent = new Sent(false);
         handle.exists(path, false, (code, asked, context, stat) -> sent.answered(code, null, stat, null, null), null);
         return sent.reply;
     }
 
     /** Nobody waits for that node any more. */
-    void forget(String path, Watcher watcher) {
+    public void forget(String path, Watcher watcher) {
         try {
             handle.removeWatches(path, watcher, WatcherType.Children, true, (code, asked, context) -> {}, null);
         } catch (RuntimeException e) {
@@ -267,7 +268,7 @@ final class Session {
      * With a watcher that is told when the node goes, if it is there now. It looks at the children, of which there are none, and
      * not at the data, which each sign of life writes anew.
      */
-    CompletableFuture<Reply> watch(String path, Watcher watcher) {
+    public CompletableFuture<Reply> watch(String path, Watcher watcher) {
         Sent sent = new Sent(false);
         handle.getChildren(
                 path,
@@ -278,7 +279,7 @@ final class Session {
         return sent.reply;
     }
 
-    CompletableFuture<Reply> read(String path) {
+    public CompletableFuture<Reply> read(String path) {
         Sent sent = new Sent(false);
         handle.getData(
                 path,
@@ -289,26 +290,26 @@ final class Session {
         return sent.reply;
     }
 
-    CompletableFuture<Reply> write(String path, byte[] data) {
+    public CompletableFuture<Reply> write(String path, byte[] data) {
         return write(path, data, -1);
     }
 
     /** Only if the node has this version; -1 for any. */
-    CompletableFuture<Reply> write(String path, byte[] data, int version) {
+    public CompletableFuture<Reply> write(String path, byte[] data, int version) {
         Sent sent = new Sent(true);
         handle.setData(
                 path, data, version, (code, asked, context, stat) -> sent.answered(code, null, stat, null, null), null);
         return sent.reply;
     }
 
-    CompletableFuture<Reply> delete(String path) {
+    public CompletableFuture<Reply> delete(String path) {
         Sent sent = new Sent(true);
         handle.delete(path, -1, (code, asked, context) -> sent.answered(code, null, null, null, null), null);
         return sent.reply;
     }
 
     /** What is read behind it is no older than now. */
-    CompletableFuture<Reply> sync(String path) {
+    public CompletableFuture<Reply> sync(String path) {
         Sent sent = new Sent(false);
         handle.sync(path, (code, asked, context) -> sent.answered(code, null, null, null, null), null);
         return sent.reply;

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
@@ -24,11 +24,11 @@ import org.apache.zookeeper.client.ConnectStringParser;
 import org.apache.zookeeper.client.ZKClientConfig;
 
 /** Opens ZooKeeper handles with the configured servers, logins and TLS settings. Thread-safe. */
-class Connector {
+public class Connector {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     /** A proof of who asks. */
-    static final class Login {
+    public static final class Login {
         private final String scheme;
         private final byte[] secret;
         private final Supplier<byte[]> current;
@@ -36,14 +36,14 @@ class Connector {
         /**
          * @param secret for the scheme {@code digest} {@code user:password}
          */
-        Login(String scheme, byte[] secret) {
+        public Login(String scheme, byte[] secret) {
             this.scheme = scheme;
             this.secret = secret.clone();
             current = () -> this.secret;
         }
 
         /** A login whose secret may be rotated. */
-        Login(String scheme, Supplier<byte[]> current) {
+        public Login(String scheme, Supplier<byte[]> current) {
             this.scheme = scheme;
             this.current = current;
             secret = current.get();
@@ -61,7 +61,7 @@ class Connector {
      * @param hosts {@code h1:2181,h2:2181}, asked for anew with each session
      * @param logins none for anybody
      */
-    Connector(Supplier<String> hosts, List<Login> logins, ZKClientConfig config, Rights rights) {
+    public Connector(Supplier<String> hosts, List<Login> logins, ZKClientConfig config, Rights rights) {
         this.rights = rights;
         this.hosts = hosts;
         this.logins = List.copyOf(logins);
@@ -80,16 +80,16 @@ class Connector {
         return new ArrayList<>(new ConnectStringParser(hosts.get()).getServerAddresses());
     }
 
-    Set<String> serverVersions(Duration timeout) {
+    public Set<String> serverVersions(Duration timeout) {
         return VersionQuery.of(addresses(), config, timeout);
     }
 
-    String hosts() {
+    public String hosts() {
         return hosts.get();
     }
 
     /** Begins a session. Does not wait for it. */
-    ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+    public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
         ZooKeeper handle = new ZooKeeper(hosts.get(), timeoutMillis, watcher, false, provider, config);
         for (Login login : logins) {
             handle.addAuthInfo(login.scheme, login.secret);
@@ -196,7 +196,7 @@ class Connector {
     }
 
     /** Why no server lets this client in; the library only tells its log. Takes a moment for each server. */
-    String whyNot(int millisEach) {
+    public String whyNot(int millisEach) {
         List<String> all = new ArrayList<>();
         boolean secure = Boolean.parseBoolean(config.getProperty(ZKClientConfig.SECURE_CLIENT));
         for (InetSocketAddress each : addresses()) {

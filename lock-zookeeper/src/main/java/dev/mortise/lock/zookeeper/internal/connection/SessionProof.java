@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Nanos;
 import java.util.ArrayDeque;
@@ -35,7 +35,7 @@ import java.util.OptionalLong;
  * <p>Source: ZooKeeper 3.9.5, {@code Leader.lead}, {@code LearnerHandler.run}, {@code Learner.ping}, {@code
  * SessionTrackerImpl.touchSession}. For any thread.
  */
-final class SessionProof {
+public final class SessionProof {
     private final long tau;
     private final long grain;
     private long timeout;
@@ -112,14 +112,14 @@ final class SessionProof {
     }
 
     /** Returns the start of a lease that ends within the session's proven life, and no later than {@code sent}. */
-    synchronized long promise(long sent, long length) {
+    public synchronized long promise(long sent, long length) {
         long since = Nanos.earlier(sent, Nanos.earlier(end, resumedEnd.orElse(end)) - length);
         promised = Nanos.later(promised, since + length);
         return since;
     }
 
     /** The shortest timeout that any server has granted. */
-    synchronized long timeout() {
+    public synchronized long timeout() {
         return timeout;
     }
 
@@ -152,7 +152,7 @@ final class SessionProof {
     }
 
     /** Until when the session lives at least; only if {@link #isOpened}. */
-    synchronized long end() {
+    public synchronized long end() {
         return end;
     }
 

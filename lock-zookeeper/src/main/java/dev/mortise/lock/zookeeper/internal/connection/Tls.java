@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.internal.TlsOptions;
@@ -22,7 +22,7 @@ import org.apache.zookeeper.common.X509Exception;
 import org.apache.zookeeper.util.PemReader;
 
 /** Applies {@link TlsOptions} to ZooKeeper's client, which reads the files itself and only logs a failed handshake. */
-final class Tls {
+public final class Tls {
     private static final String TRUST = "zookeeper.ssl.trustStore";
     private static final String IDENTITY = "zookeeper.ssl.keyStore";
 
@@ -33,7 +33,7 @@ final class Tls {
      *
      * @throws IllegalArgumentException if a file is unusable, or is given without TLS
      */
-    static void configure(ZKClientConfig config, StoreUri uri, boolean enabled) {
+    public static void configure(ZKClientConfig config, StoreUri uri, boolean enabled) {
         if (!enabled) {
             TlsOptions.requireAbsent(uri, "tls=true");
             return;

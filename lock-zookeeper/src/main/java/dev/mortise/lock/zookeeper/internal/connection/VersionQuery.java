@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -17,13 +17,13 @@ import org.apache.zookeeper.common.ClientX509Util;
 import org.apache.zookeeper.common.X509Exception;
 
 /** Reads server versions with {@code srvr}, the one four-letter command that servers allow by default. */
-final class VersionQuery {
+public final class VersionQuery {
     private static final Pattern VERSION = Pattern.compile("Zookeeper version: ([0-9.]+)");
 
     private VersionQuery() {}
 
     /** Omits servers that refuse the command or do not respond within the timeout, which applies to each. */
-    static Set<String> of(List<InetSocketAddress> servers, ZKClientConfig config, Duration timeout) {
+    public static Set<String> of(List<InetSocketAddress> servers, ZKClientConfig config, Duration timeout) {
         int millis = (int) Math.min(Integer.MAX_VALUE, Math.max(1, timeout.toMillis()));
         Set<String> versions = new HashSet<>();
         for (InetSocketAddress server : servers) {

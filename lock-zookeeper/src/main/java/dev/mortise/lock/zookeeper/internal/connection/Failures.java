@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.EnumSet;
@@ -7,7 +7,7 @@ import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.KeeperException.Code;
 
 /** Maps ZooKeeper result codes to {@link StoreFailure}. */
-final class Failures {
+public final class Failures {
 
     private static final Set<Code> TEMPORARY = EnumSet.of(
             Code.CONNECTIONLOSS,
@@ -24,13 +24,13 @@ final class Failures {
     private Failures() {}
 
     /** Nothing was heard in time. */
-    static StoreFailure silence(String why) {
+    public static StoreFailure silence(String why) {
         return StoreFailure.unavailable(
                 why, "check that a majority of the servers runs and can be reached", true, null);
     }
 
     /** The server answered with an error. */
-    static StoreFailure answered(int code, String path) {
+    public static StoreFailure answered(int code, String path) {
         Code what = Code.get(code);
         String said = what == null ? "error " + code : what.name();
         String advice = what == null

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -15,7 +15,7 @@ import org.apache.zookeeper.data.Id;
  * Chooses the ACL of a new node: the configured one, or else all rights for the logged-in user, or else for everyone.
  * Thread-safe.
  */
-final class Rights {
+public final class Rights {
     private static final Pattern ENTRY = Pattern.compile("(\\w+):(.+?)(?::([cdrwa]+))?");
 
     /** The letters of ZooKeeper's permissions, by bit. */
@@ -31,7 +31,7 @@ final class Rights {
     }
 
     /** From the option {@code acl}, in the syntax of ZooKeeper's {@code setAcl} with optional permissions. */
-    static Rights parse(String option, boolean loggedIn) {
+    public static Rights parse(String option, boolean loggedIn) {
         List<ACL> acl = option.isBlank()
                 ? List.of()
                 : Stream.of(option.split(",")).map(Rights::entry).toList();

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
@@ -22,7 +22,7 @@ import org.apache.zookeeper.ZooKeeper;
  * The ZooKeeper handle of one {@link Session} and the state of its connection: opening, resuming, leaving a silent
  * server, and the end. Thread-safe.
  */
-final class SessionState implements Watcher, Hosts.Listener {
+public final class SessionState implements Watcher, Hosts.Listener {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     private static final AtomicLong CONNECTIONS = new AtomicLong();
@@ -169,7 +169,7 @@ final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /** Identifies the current or last connection; 0 before the first. */
-    long connection() {
+    public long connection() {
         return connection;
     }
 
@@ -207,7 +207,7 @@ final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /** Drops the connection if it has given no response since then. */
-    void kick(long since) {
+    public void kick(long since) {
         if (isDead() || lastAnswer - since > 0 || lastKick - since > 0) {
             return;
         }
@@ -273,12 +273,12 @@ final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /** Completes with whether the session was established. */
-    CompletableFuture<Boolean> opened() {
+    public CompletableFuture<Boolean> opened() {
         return open;
     }
 
     /** The session id, which owns its nodes. */
-    long id() {
+    public long id() {
         return handle.getSessionId();
     }
 
@@ -286,24 +286,24 @@ final class SessionState implements Watcher, Hosts.Listener {
         return proof;
     }
 
-    boolean isExpired() {
+    public boolean isExpired() {
         return expired;
     }
 
-    boolean isRefused() {
+    public boolean isRefused() {
         return refused;
     }
 
-    boolean isDead() {
+    public boolean isDead() {
         return expired || refused || closed;
     }
 
-    long lastAnswer() {
+    public long lastAnswer() {
         return lastAnswer;
     }
 
     /** Nanoseconds since an open session lost its connection; zero while it is connected. */
-    long disconnectedFor() {
+    public long disconnectedFor() {
         return connected ? 0 : ticker.getAsLong() - disconnectedAt;
     }
 
@@ -312,7 +312,7 @@ final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /** Waits at most this long for a connection or a change of state. */
-    void awaitConnected(long nanos) throws InterruptedException {
+    public void awaitConnected(long nanos) throws InterruptedException {
         CompletableFuture<Void> next = change;
         if (connected || isDead()) {
             // The state can lag behind a failed request; do not let the caller spin.
@@ -329,7 +329,7 @@ final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /** Ends the session, which deletes its nodes. Waits at most this long for the server. */
-    boolean close(long nanos) {
+    public boolean close(long nanos) {
         closed = true;
         changed();
         try {

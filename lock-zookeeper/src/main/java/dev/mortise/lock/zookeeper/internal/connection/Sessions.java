@@ -1,10 +1,10 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.BackendContext;
-import dev.mortise.lock.zookeeper.Session.Reply;
+import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -22,7 +22,7 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.jspecify.annotations.Nullable;
 
 /** The client's ZooKeeper sessions, and bounded waits for their responses. Thread-safe. */
-final class Sessions {
+public final class Sessions {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     /** Further lease lengths are rounded down, because servers limit the connections per host. */
@@ -46,7 +46,7 @@ final class Sessions {
     private final Connector connector;
     private final int mostPathBytes;
 
-    Sessions(String store, String root, long shortestSession, BackendContext context, Connector connector) {
+    public Sessions(String store, String root, long shortestSession, BackendContext context, Connector connector) {
         this.store = store;
         this.root = root;
         this.shortestSession = shortestSession;
@@ -60,7 +60,7 @@ final class Sessions {
      * Returns a session that is proved for most of a lease and has room for a path. The caller must call {@link
      * Session#removeUser}.
      */
-    Session sessionFor(long lease, int pathBytes, Deadline limit) throws StoreFailure, InterruptedException {
+    public Session sessionFor(long lease, int pathBytes, Deadline limit) throws StoreFailure, InterruptedException {
         while (true) {
             Session connecting;
             lock.lock();
@@ -101,7 +101,7 @@ final class Sessions {
     }
 
     /** A session for requests that own no node, preferably an open one. The caller must call {@code removeUser(1)}. */
-    Session anySession(Deadline limit) throws StoreFailure, InterruptedException {
+    public Session anySession(Deadline limit) throws StoreFailure, InterruptedException {
         lock.lock();
         try {
             for (Session session : sessions) {
@@ -194,7 +194,7 @@ final class Sessions {
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
     }
 
-    Reply answer(Session session, CompletableFuture<Reply> reply, Deadline until)
+    public Reply answer(Session session, CompletableFuture<Reply> reply, Deadline until)
             throws StoreFailure, InterruptedException {
         long asked = context.nanoTime();
         try {
@@ -205,7 +205,7 @@ final class Sessions {
         }
     }
 
-    Reply again(Session session, Supplier<CompletableFuture<Reply>> ask, Deadline until)
+    public Reply again(Session session, Supplier<CompletableFuture<Reply>> ask, Deadline until)
             throws StoreFailure, InterruptedException {
         while (true) {
             Reply reply = answer(session, ask.get(), until);
@@ -216,7 +216,7 @@ final class Sessions {
         }
     }
 
-    void waitForConnection(Session session, Deadline until) throws StoreFailure, InterruptedException {
+    public void waitForConnection(Session session, Deadline until) throws StoreFailure, InterruptedException {
         long left = until.left();
         if (left <= 0) {
             throw Failures.silence("no connection in time");
@@ -225,17 +225,17 @@ final class Sessions {
         session.state().awaitConnected(Math.min(left, 100_000_000));
     }
 
-    void requireOpen() throws StoreFailure {
+    public void requireOpen() throws StoreFailure {
         if (closed) {
             throw StoreFailure.closed();
         }
     }
 
-    boolean isClosed() {
+    public boolean isClosed() {
         return closed;
     }
 
-    int size() {
+    public int size() {
         lock.lock();
         try {
             return sessions.size();
@@ -245,7 +245,7 @@ final class Sessions {
     }
 
     /** Checks on silent and disconnected sessions, and closes idle ones. Does not wait for a response. */
-    void tend(long now) {
+    public void tend(long now) {
         List<Session> done = new ArrayList<>();
         List<Session> kept;
         lock.lock();
@@ -268,11 +268,11 @@ final class Sessions {
     }
 
     /** Closes on a new thread, because closing waits for the server. */
-    static Thread closeElsewhere(Session session, long nanos) {
+    public static Thread closeElsewhere(Session session, long nanos) {
         return Threads.start("mortise-zookeeper-close", () -> session.state().close(nanos));
     }
 
-    void close() {
+    public void close() {
         List<Session> all = new ArrayList<>();
         lock.lock();
         try {

@@ -1,4 +1,4 @@
-package dev.mortise.lock.zookeeper;
+package dev.mortise.lock.zookeeper.internal.connection;
 
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -18,7 +18,7 @@ import org.apache.zookeeper.data.ACL;
 import org.apache.zookeeper.proto.CreateRequest;
 
 /** Reads the settings of the application's Curator client. Thread-safe. */
-final class CuratorSettings {
+public final class CuratorSettings {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     private final CuratorZookeeperClient client;
@@ -28,7 +28,7 @@ final class CuratorSettings {
     private final String namespace;
     private volatile String connectString;
 
-    CuratorSettings(CuratorFramework curator) throws Exception {
+    public CuratorSettings(CuratorFramework curator) throws Exception {
         client = curator.getZookeeperClient();
         handle = client.getZooKeeper();
         operations = curator.usingNamespace(null).transactionOp();
@@ -38,12 +38,12 @@ final class CuratorSettings {
     }
 
     /** The chroot and the namespace. Our handles have no chroot, because {@code multi} results would keep it. */
-    String path() {
+    public String path() {
         return namespace.isEmpty() ? chroot : chroot + "/" + namespace;
     }
 
     /** Only logins that the caller passes make nodes private. With Curator's own, its ACL provider decides. */
-    Connector connector(List<Connector.Login> logins) {
+    public Connector connector(List<Connector.Login> logins) {
         return new Connector(
                 this::hosts,
                 logins.isEmpty() ? ownLogins() : logins,
