@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
-import dev.mortise.lock.redlock.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Failures;
+import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;

@@ -2,7 +2,11 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.TlsOptions;
-import dev.mortise.lock.redlock.Node.Terms;
+import dev.mortise.lock.redlock.internal.protocol.Alarm;
+import dev.mortise.lock.redlock.internal.protocol.Failures;
+import dev.mortise.lock.redlock.internal.protocol.Node;
+import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
+import dev.mortise.lock.redlock.internal.protocol.Protocol;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Option;

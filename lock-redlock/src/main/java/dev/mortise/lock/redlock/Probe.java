@@ -3,6 +3,7 @@ package dev.mortise.lock.redlock;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.internal.protocol.Failures;
 import java.time.Duration;
 import java.util.List;
 import java.util.StringJoiner;

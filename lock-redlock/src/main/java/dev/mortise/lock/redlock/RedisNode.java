@@ -1,5 +1,8 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.redlock.internal.protocol.Failures;
+import dev.mortise.lock.redlock.internal.protocol.Node;
+import dev.mortise.lock.redlock.internal.protocol.TokenSource;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;

@@ -1,7 +1,8 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.NameEncoding;
-import dev.mortise.lock.redlock.Node.Terms;
+import dev.mortise.lock.redlock.internal.protocol.Node;
+import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

@@ -15,6 +15,7 @@ import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.redis.PrintedRights;
 import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.redlock.internal.protocol.Node;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;

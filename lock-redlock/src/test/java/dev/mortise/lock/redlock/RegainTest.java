@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.redlock.internal.protocol.Regain;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.List;

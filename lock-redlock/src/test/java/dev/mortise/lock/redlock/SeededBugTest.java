@@ -2,9 +2,10 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.Seeds;
 import dev.mortise.lock.Slow;
-import dev.mortise.lock.redlock.Node.Answer;
-import dev.mortise.lock.redlock.Node.Proposal;
-import dev.mortise.lock.redlock.Node.Vote;
+import dev.mortise.lock.redlock.internal.protocol.Node;
+import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
+import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
+import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
 import dev.mortise.lock.tck.LockTck;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;

@@ -1,0 +1,477 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
+import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
+import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
+import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.StringJoiner;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One attempt by one owner: proposes a token in rounds until a majority grants or refuses it. After a split vote it
+ * withdraws its keys, pauses and proposes a larger token. Callbacks may arrive on any thread.
+ */
+public final class Acquisition {
+    /** How often an attempt proposes, with a larger token each time, while others have the lock at some servers. */
+    static final int ROUNDS = 4;
+
+    /** How long a contested round waits for silent servers before it withdraws, in nanoseconds. */
+    private static final long CONTESTED_WAIT = 10 * MILLI;
+
+    /** What all attempts of a client share. */
+    record Parts(
+            Quorum quorum,
+            TokenSource tokens,
+            ServerHealth health,
+            PendingReleases pending,
+            Leftovers leftovers,
+            Regain regain) {}
+
+    private final Quorum quorum;
+    private final TokenSource tokens;
+    private final ServerHealth health;
+    private final PendingReleases pending;
+    private final Leftovers leftovers;
+    private final Regain regain;
+
+    /**
+     * Fails with {@link StoreFailure}, or with {@link CancellationException} if abandoned. After {@link StoreFailure} the
+     * caller releases, if it may have taken effect: until then the same owner may be asked for again. In all other
+     * cases but a grant the owner is burnt.
+     */
+    private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
+
+    private final String name;
+    private final String owner;
+    private final long leaseMillis;
+
+    /** The ticker before the first send. The lease counts from here, whatever round is granted. */
+    private final long sent;
+
+    /** The longest time after {@link #sent} at which a grant still counts. */
+    private final long cap;
+
+    private final long budget;
+
+    // Guarded by this object.
+    private int round;
+    private long token;
+    private @Nullable Proposal proposal;
+    private long roundBegan;
+    private @Nullable Kept granted;
+
+    private final SplitVote split;
+
+    /** The owner's keys up to this token may be deleted at any time, so every proposal is larger. */
+    private long withdrawn;
+
+    /** The last round that was withdrawn, and the last in which a withdrawal was scheduled. */
+    private int withdrawnRound;
+
+    private int contestedRound;
+
+    /** The number of threads that are sending. A decision waits for them, so that no release precedes its proposal. */
+    private int sending;
+
+    private @Nullable Runnable afterwards;
+
+    private final @Nullable Vote[] votes;
+    private final @Nullable String[] silent;
+    private final boolean[] accepted;
+    private final int[] unanswered;
+    private boolean done;
+    private Runnable disarm = () -> {};
+
+    Acquisition(Parts parts, String name, String owner, long leaseMillis, long budget) {
+        quorum = parts.quorum();
+        tokens = parts.tokens();
+        health = parts.health();
+        pending = parts.pending();
+        leftovers = parts.leftovers();
+        regain = parts.regain();
+        withdrawn = leftovers.withdrawnUpTo(owner);
+        votes = new Vote[quorum.size()];
+        silent = new String[quorum.size()];
+        accepted = new boolean[quorum.size()];
+        unanswered = new int[quorum.size()];
+        this.name = name;
+        this.owner = owner;
+        this.leaseMillis = leaseMillis;
+        this.sent = quorum.now();
+        this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, leaseMillis * MILLI - Quorum.margin(leaseMillis));
+        this.budget = Math.min(budget, cap);
+        split = new SplitVote(owner, this.budget);
+    }
+
+    void start() {
+        round(1, true);
+    }
+
+    public CompletableFuture<Outcome> outcome() {
+        return outcome;
+    }
+
+    private void round(int number, boolean byTheClock) {
+        TokenSource.Choice choice = byTheClock ? tokens.first() : tokens.next();
+        long left = budget - (quorum.now() - sent);
+        synchronized (this) {
+            if (done) {
+                return;
+            }
+            choice = choice.above(withdrawn);
+            round = number;
+            roundBegan = quorum.now();
+            token = choice.token();
+            for (int i = 0; i < quorum.size(); i++) {
+                votes[i] = null;
+                silent[i] = null;
+            }
+        }
+        if (choice.token() <= 0 || choice.token() >= TokenSource.TOKENS_END) {
+            run(fail("tokens have reached " + choice.token(), "the clock of a server or client was years ahead"));
+            return;
+        }
+        Proposal next = new Proposal(
+                name, owner, choice.token(), leaseMillis, number > 1, choice.aheadMicros(), quorum.terms());
+        synchronized (this) {
+            proposal = next;
+        }
+        arm(Math.min(quorum.nodeTimeout(), left), () -> timeUp(number));
+        propose(number, next);
+    }
+
+    private void arm(long nanos, Runnable work) {
+        Runnable timer = quorum.after(nanos, work);
+        synchronized (this) {
+            disarm = timer;
+        }
+    }
+
+    /** Sends the proposal to every server, unless the round ends without a grant first. */
+    private void propose(int number, Proposal next) {
+        synchronized (this) {
+            sending++;
+        }
+        for (int i = 0; i < quorum.size(); i++) {
+            int node = i;
+            synchronized (this) {
+                if (round != number || (done && granted == null)) {
+                    break;
+                }
+                unanswered[node]++;
+            }
+            quorum.then(quorum.node(node).propose(next), (vote, failure) -> answered(number, node, vote, failure));
+        }
+        Runnable what = null;
+        synchronized (this) {
+            sending--;
+            if (sending == 0) {
+                what = afterwards;
+                afterwards = null;
+            }
+        }
+        run(what);
+    }
+
+    private void answered(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
+        if (vote != null) {
+            health.learn(node, vote);
+            if (vote.answer() == Answer.HELD && leftovers.isReleased(Tally.holder(vote))) {
+                CompletableFuture<Boolean> unused = pending.releaseAt(node, name, Tally.holder(vote));
+            }
+        } else if (Failures.mayHaveTakenEffect(failure)) {
+            leftovers.proposalFailed(owner);
+        }
+        Runnable what;
+        synchronized (this) {
+            boolean yes = vote != null && (vote.answer() == Answer.OK || vote.answer() == Answer.MINE);
+            accepted[node] |= yes;
+            if (vote != null || !Failures.mayHaveTakenEffect(failure)) {
+                unanswered[node]--;
+            }
+            if (granted != null
+                    && round == number
+                    && vote != null
+                    && vote.answer().lacksKey()) {
+                regain.missing(node, granted, sent);
+            }
+            if (done || round != number || votes[node] != null || silent[node] != null) {
+                return;
+            }
+            votes[node] = vote;
+            silent[node] = vote == null ? Failures.why(failure) : null;
+            what = decide();
+        }
+        run(what);
+    }
+
+    private void timeUp(int number) {
+        Runnable what;
+        synchronized (this) {
+            if (done || round != number) {
+                return;
+            }
+            for (int i = 0; i < quorum.size(); i++) {
+                if (votes[i] == null && silent[i] == null) {
+                    silent[i] = quorum.noAnswer();
+                    leftovers.proposalFailed(owner);
+                }
+            }
+            what = decide();
+        }
+        run(what);
+    }
+
+    private void run(@Nullable Runnable what) {
+        synchronized (this) {
+            if (what == null) {
+                return;
+            }
+            if (sending > 0) {
+                afterwards = what; // Replaces an earlier decision, which had fewer votes.
+                return;
+            }
+        }
+        what.run();
+    }
+
+    /** Counts the votes, and returns the next action, or null if more votes are needed. Requires the monitor. */
+    private @Nullable Runnable decide() {
+        Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
+        int majority = quorum.majority();
+        int left = 0;
+        for (int i = 0; i < quorum.size(); i++) {
+            left += votes[i] == null && silent[i] == null ? 1 : 0;
+        }
+        Map.Entry<Long, Integer> mine = tally.mine();
+        if (mine != null) {
+            if (mine.getValue() >= majority) {
+                return grant(mine.getKey());
+            }
+            // A claim of this owner that a majority no longer has. No second token for it.
+            return mine.getValue() + left >= majority
+                    ? null
+                    : fail(
+                            "only a minority of the servers still has the claim of " + owner,
+                            "acquire with a new owner");
+        }
+        if (tally.ok() >= majority) {
+            return grant(token);
+        }
+        if (tally.rivals().values().stream().anyMatch(servers -> servers >= majority)) {
+            return refuse(tally);
+        }
+        long elapsed = quorum.now() - sent;
+        // Without a holder, the token was only too small, so more rounds are allowed.
+        boolean more = round - withdrawnRound < (tally.held() == 0 ? 3 * ROUNDS : ROUNDS) && elapsed < budget;
+        int possible = tally.ok() + (more ? tally.behind() : 0);
+        if (tally.ok() + left < majority && possible >= majority) {
+            // Later votes of this round must not decide it again.
+            int number = ++round;
+            disarm.run();
+            return () -> round(number, !tally.tooFar());
+        }
+        if (tally.voters() < majority) {
+            return tally.voters() + left >= majority
+                    ? null
+                    : fail("no majority can vote", "check each server's response");
+        }
+        if (split.isWorthRetrying(tally, elapsed, quorum.now() - roundBegan)) {
+            if (left == 0) {
+                return withdraw();
+            }
+            if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
+                // Rivals that all wait for a silent server would block each other until their time is up.
+                int number = round;
+                contestedRound = number;
+                Runnable unused = quorum.after(CONTESTED_WAIT, () -> contested(number));
+            }
+            return null;
+        }
+        return possible + left >= majority ? null : giveUp(tally, elapsed);
+    }
+
+    private Runnable giveUp(Tally tally, long elapsed) {
+        if (tally.held() > 0) {
+            return refuse(tally);
+        }
+        if (tally.tooFar()) {
+            return fail(
+                    "a majority of the servers rejected the proposed token as too far ahead of their clocks",
+                    "compare the clocks of servers and clients");
+        }
+        // Either rivals won every round, or the time ran out.
+        return tally.garbage() == 0 && elapsed < budget
+                ? refuse(tally)
+                : fail(
+                        "no holder was found, and no token was agreed on in time",
+                        "find out why the servers or this client are slow");
+    }
+
+    private void contested(int number) {
+        Runnable what;
+        synchronized (this) {
+            what = done || round != number ? null : withdraw();
+        }
+        run(what);
+    }
+
+    /** Ends the round, frees the servers for the rivals, and retries after a pause. Requires the monitor. */
+    private Runnable withdraw() {
+        disarm.run();
+        withdrawnRound = round;
+        int number = ++round;
+        long upTo = token;
+        withdrawn = upTo;
+        leftovers.withdraw(owner, upTo);
+        long pause = split.nextPause(quorum.now() - roundBegan);
+        List<Integer> nodes = IntStream.range(0, quorum.size())
+                .filter(node -> accepted[node] || unanswered[node] > 0)
+                .boxed()
+                .toList();
+        return () -> {
+            for (int node : nodes) {
+                // If this is lost, the next round replaces the key or the final release removes it.
+                CompletableFuture<Boolean> unused = quorum.node(node).release(name, owner, upTo);
+            }
+            arm(pause, () -> round(number, true));
+        };
+    }
+
+    private Runnable grant(long agreed) {
+        if (quorum.now() - sent >= cap) {
+            return fail(
+                    "a majority agreed, but too late for the grant to be valid", "find out why the servers are slow");
+        }
+        Kept claim = Objects.requireNonNull(proposal).kept(agreed);
+        granted = claim;
+        for (int i = 0; i < quorum.size(); i++) {
+            Vote vote = votes[i];
+            if (vote != null && vote.answer().lacksKey()) {
+                regain.missing(i, claim, sent);
+            }
+        }
+        return end(() -> {
+            tokens.see(agreed);
+            outcome.complete(new Outcome.Granted(agreed, sent));
+        });
+    }
+
+    private Runnable refuse(Tally tally) {
+        Outcome held = new Outcome.Held(tally.rest(quorum.majority()));
+        return giveBack(() -> outcome.complete(held));
+    }
+
+    private Runnable fail(String why, String advice) {
+        StringJoiner answers = new StringJoiner("; ", why + " (", ")");
+        boolean may = false;
+        int refusing = 0;
+        synchronized (this) {
+            Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
+            for (int i = 0; i < quorum.size(); i++) {
+                answers.add(quorum.node(i).name() + ": " + described(votes[i], silent[i])
+                        + (tally.isStray(votes[i]) ? ", but is not a member" : ""));
+                may |= accepted[i] || unanswered[i] > 0;
+                Vote vote = votes[i];
+                if (vote == null ? Failures.isPermanent(silent[i]) : vote.answer() == Answer.OTHER_TERMS) {
+                    refusing++;
+                }
+            }
+        }
+        if (may) {
+            leftovers.proposalFailed(owner);
+        }
+        StoreFailure failure =
+                new StoreFailure(Failures.kind(refusing, quorum.size()), answers.toString(), advice, may, null);
+        return end(() -> outcome.completeExceptionally(failure));
+    }
+
+    private Runnable end(Runnable then) {
+        synchronized (this) {
+            done = true;
+            disarm.run();
+        }
+        return then;
+    }
+
+    /**
+     * Ends the attempt, and releases at every server that has or may get the key. Waits for those that accepted it.
+     */
+    private Runnable giveBack(Runnable then) {
+        boolean[] release = new boolean[quorum.size()];
+        boolean[] await = new boolean[quorum.size()];
+        synchronized (this) {
+            done = true;
+            disarm.run();
+            for (int i = 0; i < quorum.size(); i++) {
+                release[i] = accepted[i] || unanswered[i] > 0;
+                await[i] = accepted[i];
+            }
+        }
+        return () -> {
+            AtomicBoolean once = new AtomicBoolean();
+            Runnable end = () -> {
+                if (once.compareAndSet(false, true)) {
+                    then.run();
+                }
+            };
+            List<CompletableFuture<?>> awaited = new ArrayList<>();
+            for (int i = 0; i < quorum.size(); i++) {
+                if (release[i]) {
+                    CompletableFuture<Boolean> released = pending.releaseAt(i, name, owner);
+                    if (await[i]) {
+                        awaited.add(released);
+                    }
+                }
+            }
+            if (awaited.isEmpty()) {
+                end.run();
+                return;
+            }
+            Runnable timer = quorum.after(quorum.nodeTimeout(), end);
+            quorum.all(awaited, () -> {
+                timer.run();
+                end.run();
+            });
+        };
+    }
+
+    /** Cancels the attempt and releases its keys. Does nothing after a decision. */
+    public void abandon() {
+        Runnable what;
+        synchronized (this) {
+            if (done) {
+                return;
+            }
+            what = giveBack(() -> outcome.completeExceptionally(new CancellationException("abandoned")));
+        }
+        run(what);
+    }
+
+    private String described(@Nullable Vote vote, @Nullable String why) {
+        if (vote == null) {
+            return why == null ? "no answer yet" : why;
+        }
+        return switch (vote.answer()) {
+            case OK -> "agreed";
+            case MINE -> "has token " + vote.fence() + " of this owner";
+            case HELD -> "held by another owner";
+            case STALE -> "has already seen token " + vote.fence();
+            case TOO_FAR -> "rejected the token as too far ahead";
+            case NOT_READY -> "votes again in " + vote.restMillis() + " ms, after losing its lock state";
+            case NO_MEMORY -> "has lost its lock state";
+            case OTHER_TERMS -> "belongs to a deployment with " + vote.detail() + ", not " + quorum.terms();
+        };
+    }
+}

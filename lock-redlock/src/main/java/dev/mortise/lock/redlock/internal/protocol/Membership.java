@@ -1,0 +1,87 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * Keeps the record of which servers belong to the deployment. Thread-safe.
+ *
+ * <p>Members store a generation, and only responses of one generation form a majority. An empty server has no identity,
+ * so members also store the address lists that are known to name exactly them. Only a client with such a list admits an
+ * empty server. A restart with data keeps both.
+ */
+final class Membership {
+    private final AtomicBoolean warned = new AtomicBoolean();
+    private final Quorum quorum;
+
+    Membership(Quorum quorum) {
+        this.quorum = quorum;
+    }
+
+    Roster roster(long generation) {
+        return new Roster(generation, quorum.addresses());
+    }
+
+    /** Brings the record up to date as far as no operator is needed. Completes with whether it changed a server. */
+    CompletableFuture<Boolean> reconcile(Survey survey) {
+        if (survey.terms() == null) {
+            return CompletableFuture.completedFuture(false);
+        }
+        long generation = survey.generation();
+        if (generation == 0) {
+            // The first list to be seen becomes the record, if most of it evidently is this deployment.
+            int restarted =
+                    survey.nodes(memory -> memory.lost() && memory.high() > 0).size();
+            return survey.members() + restarted >= quorum.readers()
+                    ? beginGeneration(survey).thenApply(moved -> !moved.isEmpty())
+                    : CompletableFuture.completedFuture(false);
+        }
+        if (!survey.isListed() && survey.members() < quorum.size()) {
+            if (survey.answers() > survey.members() && warned.compareAndSet(false, true)) {
+                quorum.log(notListed(survey).describe());
+            }
+            return CompletableFuture.completedFuture(false);
+        }
+        // Release b0ef2bb readmits a member without a generation.
+        List<Integer> behind = survey.nodes(memory -> !memory.lost()
+                && Objects.equals(memory.terms(), survey.terms())
+                && (memory.generation() < generation
+                        ? memory.generation() == 0 || survey.missedChange(memory)
+                        : memory.generation() == generation && !memory.listed()));
+        if (behind.isEmpty() && survey.strays() > 0 && warned.compareAndSet(false, true)) {
+            quorum.log(survey.failure(
+                            StoreFailure.Kind.OTHER,
+                            "a server that is not a member gets no vote",
+                            "check the addresses; if no other deployment uses that server, run DEL " + Node.STATE_KEY
+                                    + " there")
+                    .describe());
+        }
+        return enrol(survey, behind, generation).thenApply(moved -> !moved.isEmpty());
+    }
+
+    /**
+     * Makes this client's list the only recorded one. Once a read quorum has moved, no majority of an earlier generation
+     * can form, so a server that is missing from the list has no vote.
+     */
+    CompletableFuture<List<String>> beginGeneration(Survey survey) {
+        return enrol(survey, survey.nodes(survey::isMember), survey.nextGeneration());
+    }
+
+    private CompletableFuture<List<String>> enrol(Survey survey, List<Integer> nodes, long generation) {
+        return quorum.agreeing(
+                nodes,
+                node -> quorum.node(node)
+                        .enrol(Objects.requireNonNull(survey.memory(node)).readyAtMicros(), roster(generation)));
+    }
+
+    static StoreFailure notListed(Survey survey) {
+        return survey.failure(
+                StoreFailure.Kind.OTHER,
+                "these addresses are not the recorded members, so a new server among them gets no vote",
+                "correct the addresses; to replace a server, run: mortise replace URI");
+    }
+}

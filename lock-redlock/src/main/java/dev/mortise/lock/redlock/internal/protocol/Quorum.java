@@ -1,0 +1,309 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.StringJoiner;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.IntFunction;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The servers of a deployment, the sizes of its quorums, and requests to all servers at once. The other parts of the
+ * protocol reach servers and time only through this class. Thread-safe.
+ */
+public final class Quorum {
+    public static final long MILLI = 1_000_000;
+
+    private final List<? extends Node> nodes;
+    private final int n;
+    private final String addresses;
+
+    /** Any two sets of this size intersect. */
+    private final int majority;
+
+    /** A set of this size intersects every majority. For an odd number of servers it equals the majority. */
+    private final int readers;
+
+    private final LongSupplier ticker;
+    private final Alarm alarm;
+    private final long nodeTimeout;
+    private final Consumer<String> log;
+
+    private volatile Terms terms;
+    private volatile boolean closed;
+
+    Quorum(
+            List<? extends Node> nodes,
+            Terms terms,
+            LongSupplier ticker,
+            Alarm alarm,
+            long nodeTimeout,
+            Consumer<String> log) {
+        this.nodes = List.copyOf(nodes);
+        this.n = nodes.size();
+        this.addresses = nodes.stream()
+                .map(node -> node.name().toLowerCase(Locale.ROOT))
+                .sorted()
+                .collect(Collectors.joining(","));
+        this.majority = n / 2 + 1;
+        this.readers = n - majority + 1;
+        this.terms = terms;
+        this.ticker = ticker;
+        this.alarm = alarm;
+        this.nodeTimeout = nodeTimeout;
+        this.log = log;
+    }
+
+    int size() {
+        return n;
+    }
+
+    /** This client's list of the servers, in a canonical form. */
+    String addresses() {
+        return addresses;
+    }
+
+    int majority() {
+        return majority;
+    }
+
+    int readers() {
+        return readers;
+    }
+
+    long nodeTimeout() {
+        return nodeTimeout;
+    }
+
+    Terms terms() {
+        return terms;
+    }
+
+    void adoptTerms(Terms stored) {
+        terms = stored;
+    }
+
+    Node node(int index) {
+        return nodes.get(index);
+    }
+
+    long now() {
+        return ticker.getAsLong();
+    }
+
+    /** See {@link Alarm#after}. */
+    Runnable after(long nanos, Runnable work) {
+        return alarm.after(nanos, work);
+    }
+
+    void log(String line) {
+        log.accept(line);
+    }
+
+    boolean isClosed() {
+        return closed;
+    }
+
+    void close() {
+        closed = true;
+    }
+
+    /** The safety margin of a lease in nanoseconds: 1 % for clock drift, and 2 ms for clock resolution. */
+    public static long margin(long leaseMillis) {
+        return leaseMillis * MILLI / 100 + 2 * MILLI;
+    }
+
+    /**
+     * The time after which no attempt can still count a vote from before a data loss. It runs on the client's ticker,
+     * because a step of the server's clock could shorten it.
+     */
+    long settling() {
+        return terms.attemptMillis() * MILLI + margin(terms.attemptMillis());
+    }
+
+    interface Counting<A> {
+        void on(int node, A answer);
+
+        boolean decided();
+
+        /** Called once. With a failure if fewer than a majority answered. */
+        void end(int answers, @Nullable StoreFailure silence);
+    }
+
+    /**
+     * Sends a request to the servers, and counts responses until they decide, all are in, or the node timeout passes.
+     *
+     * @param those 0 for each server to skip and count as answered; null to skip none
+     */
+    <A> void gather(int @Nullable [] those, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
+        Object guard = new Object();
+        boolean[] done = new boolean[n];
+        @Nullable String[] silent = new String[n];
+        int known = those == null
+                ? 0
+                : (int) Arrays.stream(those).filter(each -> each == 0).count();
+        int[] count = {known, known}; // answers, ends
+        boolean[] over = new boolean[1];
+        Runnable end = () -> {
+            StoreFailure failure = null;
+            int answers;
+            synchronized (guard) {
+                if (over[0]) {
+                    return;
+                }
+                over[0] = true;
+                answers = count[0];
+                if (answers < majority) {
+                    StringJoiner names =
+                            new StringJoiner("; ", answers + " of " + n + " servers answered, no majority (", ")");
+                    for (int i = 0; i < n; i++) {
+                        String why = silent[i];
+                        boolean answered = done[i] || (those != null && those[i] == 0);
+                        names.add(
+                                nodes.get(i).name() + ": " + (why != null ? why : answered ? "answered" : noAnswer()));
+                    }
+                    failure = new StoreFailure(
+                            Failures.kind(
+                                    Arrays.stream(silent)
+                                            .filter(Failures::isPermanent)
+                                            .count(),
+                                    n),
+                            names.toString(),
+                            "check that the servers run and can be reached",
+                            true,
+                            null);
+                }
+            }
+            counting.end(answers, failure);
+        };
+        Runnable timer = alarm.after(nodeTimeout, end);
+        for (int i = 0; i < n; i++) {
+            if (those != null && those[i] == 0) {
+                continue;
+            }
+            int node = i;
+            then(call.apply(i), (answer, failure) -> {
+                boolean ends;
+                synchronized (guard) {
+                    if (over[0] || done[node]) {
+                        return;
+                    }
+                    done[node] = true;
+                    count[1]++;
+                    if (answer != null) {
+                        count[0]++;
+                        counting.on(node, answer);
+                    } else {
+                        silent[node] = Failures.why(failure);
+                    }
+                    ends = count[1] == n || (count[0] >= majority && counting.decided());
+                }
+                if (ends) {
+                    timer.run();
+                    end.run();
+                }
+            });
+        }
+    }
+
+    /**
+     * Reads the state of all servers except {@code without}. Never fails.
+     *
+     * @param enough when it holds, the remaining servers get only {@code grace} more nanoseconds
+     */
+    CompletableFuture<Survey> survey(int without, Predicate<Survey> enough, long grace) {
+        CompletableFuture<Survey> result = new CompletableFuture<>();
+        List<Survey.Reading> readings = new ArrayList<>();
+        for (int i = 0; i < n; i++) {
+            readings.add(new Survey.Reading(nodes.get(i).name(), null, i == without ? "not asked" : noAnswer()));
+        }
+        Supplier<Survey> soFar = () -> {
+            synchronized (readings) {
+                return new Survey(readings);
+            }
+        };
+        Runnable timer = alarm.after(nodeTimeout, () -> result.complete(soFar.get()));
+        then(result, (survey, failure) -> timer.run());
+        AtomicInteger open = new AtomicInteger(without < 0 ? n : n - 1);
+        for (int i = 0; i < n; i++) {
+            if (i == without) {
+                continue;
+            }
+            int node = i;
+            then(nodes.get(i).memory(addresses), (memory, failure) -> {
+                synchronized (readings) {
+                    readings.set(node, new Survey.Reading(nodes.get(node).name(), memory, Failures.why(failure)));
+                }
+                boolean last = open.decrementAndGet() == 0;
+                if (last || enough.test(soFar.get())) {
+                    then(later(last ? 0 : grace), (x, never) -> result.complete(soFar.get()));
+                }
+            });
+        }
+        return result;
+    }
+
+    /** Waits for all servers, up to the node timeout. */
+    CompletableFuture<Survey> survey() {
+        return survey(-1, survey -> false, 0);
+    }
+
+    /** Sends a request to these servers, and returns the names of those that agree within the node timeout. */
+    CompletableFuture<List<String>> agreeing(List<Integer> those, IntFunction<CompletableFuture<Boolean>> call) {
+        CompletableFuture<List<String>> result = new CompletableFuture<>();
+        List<String> agreed = new CopyOnWriteArrayList<>();
+        List<CompletableFuture<?>> calls = new ArrayList<>();
+        for (int node : those) {
+            calls.add(call.apply(node)
+                    .thenApply(yes -> yes && agreed.add(nodes.get(node).name())));
+        }
+        Runnable timer = alarm.after(nodeTimeout, () -> result.complete(List.copyOf(agreed)));
+        all(calls, () -> {
+            timer.run();
+            result.complete(List.copyOf(agreed));
+        });
+        return result;
+    }
+
+    CompletableFuture<Void> later(long nanos) {
+        CompletableFuture<Void> future = new CompletableFuture<>();
+        if (nanos <= 0) {
+            future.complete(null);
+        } else {
+            Runnable unused = alarm.after(nanos, () -> future.complete(null));
+        }
+        return future;
+    }
+
+    void all(List<CompletableFuture<?>> futures, Runnable then) {
+        then(CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new)), (x, failure) -> then.run());
+    }
+
+    /** Like {@code whenComplete}, but logs an exception from the handler. */
+    <T> void then(CompletableFuture<T> future, BiConsumer<@Nullable T, @Nullable Throwable> handler) {
+        CompletableFuture<T> unused = future.whenComplete((value, failure) -> {
+            try {
+                handler.accept(value, failure);
+            } catch (RuntimeException e) {
+                log.accept("internal error in lock-redlock: " + e);
+                throw e;
+            }
+        });
+    }
+
+    String noAnswer() {
+        return "no answer within " + nodeTimeout / MILLI + " ms";
+    }
+}

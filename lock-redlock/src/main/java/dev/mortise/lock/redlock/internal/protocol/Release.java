@@ -1,0 +1,57 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import dev.mortise.lock.internal.StoreFailure;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Removes a claim from every server. */
+final class Release {
+    private final Quorum quorum;
+    private final PendingReleases pending;
+    private final Regain regain;
+
+    Release(Quorum quorum, PendingReleases pending, Regain regain) {
+        this.regain = regain;
+        this.quorum = quorum;
+        this.pending = pending;
+    }
+
+    /**
+     * Completes when a majority no longer has the owner's key.
+     *
+     * @param removedAt the servers at which this call has removed the key; thread-safe, and shared by its resends
+     * @return whether a key was removed and a majority may have had it
+     */
+    CompletableFuture<Boolean> release(String name, String owner, Set<Integer> removedAt) {
+        CompletableFuture<Boolean> result = new CompletableFuture<>();
+        regain.released(owner);
+        int[] removed = new int[1];
+        int[] none = new int[1];
+        quorum.gather(
+                null,
+                node -> pending.releaseAt(node, name, owner, () -> removedAt.add(node)),
+                new Quorum.Counting<Boolean>() {
+                    @Override
+                    public void on(int node, Boolean answer) {
+                        (answer || removedAt.contains(node) ? removed : none)[0]++;
+                    }
+
+                    @Override
+                    public boolean decided() {
+                        return removed[0] >= quorum.majority() || none[0] > quorum.size() - quorum.majority();
+                    }
+
+                    @Override
+                    public void end(int answers, @Nullable StoreFailure silence) {
+                        if (silence != null) {
+                            result.completeExceptionally(silence);
+                        } else {
+                            // A minority is silent: it may have been the rest of a majority.
+                            result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
+                        }
+                    }
+                });
+        return result;
+    }
+}

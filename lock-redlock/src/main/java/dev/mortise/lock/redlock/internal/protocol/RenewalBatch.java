@@ -1,0 +1,90 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
+import dev.mortise.lock.redlock.internal.protocol.Node.Renewed;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Renews claims at all servers. A claim is live if a majority renews it, and ended if a majority no longer can. */
+public final class RenewalBatch {
+    private final Quorum quorum;
+    private final ServerHealth health;
+    private final Regain regain;
+
+    RenewalBatch(Quorum quorum, ServerHealth health, Regain regain) {
+        this.quorum = quorum;
+        this.health = health;
+        this.regain = regain;
+    }
+
+    /** What is known of a claim after a renewal. */
+    public enum State {
+        LIVE,
+        ENDED,
+        UNKNOWN
+    }
+
+    /** The answer to a renewal: states in the order of the claims, and the reading of the ticker that leases count from. */
+    public record Result(long since, List<State> states) {}
+
+    /**
+     * Renews these claims with one call to each server.
+     *
+     * @param deadlines of each claim, as readings of the ticker; one that is answered later is not revived
+     */
+    CompletableFuture<Result> renew(List<Kept> kept, long[] deadlines) {
+        CompletableFuture<Result> result = new CompletableFuture<>();
+        long since = quorum.now();
+        Confirmations votes = new Confirmations(quorum, kept.size());
+        quorum.gather(null, node -> renewAt(node, kept, since), new Quorum.Counting<Renewed>() {
+            @Override
+            public void on(int node, Renewed answer) {
+                votes.add(answer);
+            }
+
+            @Override
+            public boolean decided() {
+                return votes.areAllDecided();
+            }
+
+            @Override
+            public void end(int answers, @Nullable StoreFailure silence) {
+                List<State> states = new ArrayList<>(kept.size());
+                boolean known = false;
+                long now = quorum.now();
+                for (int i = 0; i < kept.size(); i++) {
+                    State state = votes.isConfirmed(i) && now - deadlines[i] < 0
+                            ? State.LIVE
+                            : votes.isDenied(i) ? State.ENDED : State.UNKNOWN;
+                    known |= state != State.UNKNOWN;
+                    states.add(state);
+                }
+                if (!known && silence != null) {
+                    result.completeExceptionally(silence);
+                } else {
+                    result.complete(new Result(since, states));
+                }
+            }
+        });
+        return result;
+    }
+
+    /** Acts on the response even if it comes after the decision. */
+    private CompletableFuture<Renewed> renewAt(int node, List<Kept> kept, long since) {
+        return quorum.node(node).renew(kept).thenApply(response -> {
+            String mark = response.mark();
+            if (mark != null) {
+                health.lost(node, mark);
+            }
+            for (int i = 0; i < response.live().size(); i++) {
+                if (!response.live().get(i)) {
+                    regain.missing(node, kept.get(i), since);
+                }
+            }
+            return response;
+        });
+    }
+}

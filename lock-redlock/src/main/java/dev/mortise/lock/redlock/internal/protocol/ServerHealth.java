@@ -1,0 +1,42 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
+import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
+
+/** Passes what the servers' responses reveal to {@link TokenSource} and {@link Recovery}. Thread-safe. */
+final class ServerHealth {
+    private final TokenSource tokens;
+    private final Recovery recovery;
+
+    ServerHealth(TokenSource tokens, Recovery recovery) {
+        this.tokens = tokens;
+        this.recovery = recovery;
+    }
+
+    void learn(int node, Vote vote) {
+        switch (vote.answer()) {
+            case HELD, STALE, NOT_READY -> tokens.see(vote.fence());
+            case TOO_FAR -> {
+                tokens.see(vote.fence());
+                tokens.distrustWallClock();
+            }
+            case NO_MEMORY -> lost(node, vote.detail());
+            // An accepted token counts only once granted. Otherwise it would be proposed again to servers that find it
+            // too far ahead.
+            case OK, MINE, OTHER_TERMS -> {}
+        }
+    }
+
+    void lost(int node, String mark) {
+        Future<?> unused = recovery.sighted(node, mark);
+    }
+
+    void looked(int node, @Nullable Memory memory) {
+        String mark = memory == null ? null : memory.mark();
+        if (mark != null) {
+            lost(node, mark);
+        }
+    }
+}

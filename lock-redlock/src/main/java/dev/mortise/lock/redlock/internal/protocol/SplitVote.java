@@ -1,0 +1,45 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
+
+import java.util.HashMap;
+import java.util.Map;
+import java.util.SplittableRandom;
+
+/** Decides whether one attempt retries when no owner has a majority, and after what pause. Not thread-safe. */
+final class SplitVote {
+    /** A rival that is itself retrying changes its token sooner. A key that stays is a holder's, or a crashed client's. */
+    private static final long LASTING = 100 * MILLI;
+
+    private static final long FIRST_PAUSE = 20 * MILLI;
+
+    private final Map<String, Long> firstSeen = new HashMap<>(4);
+    private final SplittableRandom random;
+    private final long budget;
+    private int retries;
+
+    /** The owner seeds the jitter, so that simulations are repeatable. */
+    SplitVote(String owner, long budget) {
+        random = new SplittableRandom(owner.hashCode());
+        this.budget = budget;
+    }
+
+    /**
+     * Leaves half of the budget to the last round.
+     *
+     * @param elapsed since the attempt began
+     * @param roundTime since this round began
+     */
+    boolean isWorthRetrying(Tally tally, long elapsed, long roundTime) {
+        boolean passing = tally.held() == 0 || tally.garbage() > 0;
+        for (String rival : tally.rivals().keySet()) {
+            passing |= elapsed - firstSeen.computeIfAbsent(rival, any -> elapsed) < Math.max(LASTING, 4 * roundTime);
+        }
+        return passing && !tally.tooFar() && elapsed < budget / 2;
+    }
+
+    long nextPause(long roundTime) {
+        long longest = Math.max(FIRST_PAUSE, 4 * roundTime) << Math.min(retries++, 8);
+        return 1 + random.nextLong(Math.max(1, Math.min(longest, budget / 4)));
+    }
+}

@@ -1,0 +1,71 @@
+package dev.mortise.lock.redlock.internal.protocol;
+
+import java.util.function.LongSupplier;
+
+/** Chooses the tokens that this client proposes. Thread-safe. */
+public final class TokenSource {
+    /** How far a token from a client's wall clock may be ahead of a server's clock: one day. */
+    public static final long AHEAD_MICROS = 86_400_000_000L;
+
+    /** Lua's numbers are exact only below this. In microseconds it is the year 2255. */
+    public static final long TOKENS_END = 1L << 53;
+
+    /** The largest token known to be in use, of any name. */
+    private long seen;
+
+    /** The largest of (a token known to be in use − the ticker when it was seen), in microseconds. */
+    private long pace = Long.MIN_VALUE;
+
+    /** A server found our wall clock too far ahead: from then on it is not used. */
+    private boolean wallRefused;
+
+    private final Quorum quorum;
+    private final LongSupplier wallMicros;
+
+    TokenSource(Quorum quorum, LongSupplier wallMicros) {
+        this.quorum = quorum;
+        this.wallMicros = wallMicros;
+    }
+
+    public record Choice(long token, long aheadMicros) {
+        Choice above(long earlier) {
+            return token > earlier ? this : new Choice(earlier + 1, 2 * AHEAD_MICROS);
+        }
+    }
+
+    /** Records a token that a server reported. */
+    void see(long token) {
+        long now = quorum.now() / 1000;
+        synchronized (this) {
+            seen = Math.max(seen, token);
+            pace = Math.max(pace, token - now);
+        }
+    }
+
+    /**
+     * The first token to propose: the wall clock, unless tokens seen are ahead of it. Those move on at the speed of our
+     * ticker, so that a client with a slow clock keeps up with those who have fast ones, and proposes once.
+     *
+     * <p>Servers let tokens that descend from accepted ones be twice as far ahead as those from a wall clock: if both had
+     * the same limit, one server could accept what the others refuse.
+     */
+    Choice first() {
+        long now = quorum.now() / 1000;
+        long wall = wallMicros.getAsLong();
+        synchronized (this) {
+            long next = pace == Long.MIN_VALUE ? seen + 1 : Math.max(seen + 1, pace + now);
+            return wall > next && !wallRefused ? new Choice(wall, AHEAD_MICROS) : new Choice(next, 2 * AHEAD_MICROS);
+        }
+    }
+
+    /** The token after a "too far ahead" refusal. It ignores the clock, which would be refused again. */
+    Choice next() {
+        synchronized (this) {
+            return new Choice(seen + 1, 2 * AHEAD_MICROS);
+        }
+    }
+
+    synchronized void distrustWallClock() {
+        wallRefused = true;
+    }
+}
