@@ -36,8 +36,8 @@ final class Adoption {
             if (context.isClosed()) {
                 throw context.closedException();
             }
-            // A backend takes one call per owner at a time, so a second thread shares the first one's failure, or
-            // loses.
+            // A backend accepts one call per owner at a time. A second thread therefore shares the first thread's
+            // failure, or gets an empty result.
             CompletableFuture<Optional<Lease>> first = running.get(ticketText);
             done = first == null ? start(ticket, ticketText, terms, here) : first.thenApply(lease -> Optional.empty());
         } finally {
@@ -102,7 +102,7 @@ final class Adoption {
             failure = wrong == null ? null : context.invalidResponse("adopt", claim.name(), wrong);
         }
         if (failure != null) {
-            done.completeExceptionally(failure); // the heir is kept
+            done.completeExceptionally(failure); // The heir is kept for a retry.
             return;
         }
         Heir heir = heirs.remove(ticket);

@@ -6,8 +6,8 @@ import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The engine's alarms: many, in order, behind one outstanding timer. Most are taken back before they ring (a release
- * takes back the renewal and the deadline), so setting one usually costs an insertion and wakes nobody.
+ * The engine's alarms, sorted by time behind one pending timer. Most are cancelled before they are due (a release
+ * cancels the renewal and the deadline), so setting one usually costs an insertion and wakes no thread.
  *
  * <p>Guarded by the engine's mutex. Actions run under it, on the timer's thread.
  */
@@ -20,20 +20,15 @@ final class Alarms {
     private boolean armed;
     private long armedFor;
 
-    /**
-     * Alarms.
-     *
-     * @param ring takes the mutex and calls {@link #ringDue} with what it was given
-     */
+    /** The timer calls {@code ring}, which must take the mutex and pass its argument to {@link #ringDue}. */
     Alarms(TimeSource time, LongConsumer ring) {
         this.time = time;
         this.ring = ring;
         origin = time.nanoTime();
     }
 
-    /** One alarm. */
     static final class Alarm implements Comparable<Alarm> {
-        private final long at; // since the origin, so that the order survives a ticker that wraps
+        private final long at; // Relative to the origin, so that the order survives a ticker overflow.
         private final long order;
         private final Runnable action;
 
@@ -70,15 +65,15 @@ final class Alarms {
         return alarms.size();
     }
 
-    /** Runs what is due, for the timer that was set for {@code target}. */
+    /** Runs the alarms that are due, when the timer that was set for {@code target} fires. */
     void ringDue(long target) {
         if (!armed || target != armedFor) {
-            return; // an earlier one was set meanwhile and is the one that counts
+            return; // An earlier timer has replaced this one.
         }
         armed = false;
         long now = time.nanoTime() - origin;
         long last = order;
-        // One by one, because an action may cancel the next; not those set meanwhile, so that this ends.
+        // Alarms run one by one, because an action may cancel the next. Newly set ones wait, so that the loop ends.
         while (!alarms.isEmpty() && alarms.first().at <= now && alarms.first().order < last) {
             Alarm alarm = alarms.first();
             alarms.remove(alarm);
@@ -93,7 +88,7 @@ final class Alarms {
         }
         long first = alarms.first().at;
         if (armed && armedFor <= first) {
-            return; // it rings early enough, finds nothing due, and is armed again
+            return; // The pending timer fires early enough, and is then set again.
         }
         armed = true;
         armedFor = first;

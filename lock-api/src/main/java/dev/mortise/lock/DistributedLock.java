@@ -12,25 +12,25 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A name to be locked, and the terms of its leases. Holds no state: made from {@link LockClient#lock}, as often as one
- * likes, and shared by any threads.
+ * A lock's name and the options of its leases. It is immutable and thread-safe, and {@link LockClient#lock} creates one
+ * without I/O.
  *
- * <p><b>Waiting.</b> A call waits for its <em>patience</em>, counted from the call, and asks the store whatever the
- * patience. Callers that wait for one name in one client form a line, first come first served, whose head alone talks to
- * the store; two clients, also of one process, do not share a line. An interrupt ends a wait with {@link
- * InterruptedException}, and nothing is left behind in the store.
+ * <p><b>Waiting.</b> A call waits for at most its <em>patience</em>, counted from the start of the call. Within one
+ * client, the callers that wait for a name form a FIFO queue, and only the first of them sends requests. Two clients do
+ * not share a queue, even in one process. An interrupt ends a wait with {@link InterruptedException}, and the client
+ * removes whatever the wait left in the store.
  *
- * <p><b>Turns.</b> A lease that is released within a tenth of a second may go to the next in line without a word to the store,
- * whose claim then serves one lease after the other, each with a larger token. So many at most are four leases, all of the
- * same length and asked for before the claim was: to others it is one holder, as if the line had sent one of its own for all of
- * them. What befalls the claim in that time is found out by whoever has the lock then. There are no turns where {@linkplain
- * dev.mortise.lock.spi.Guarantees#claimPerLease() each lease needs a claim}.
+ * <p><b>Turns.</b> A lease that is released within 100 ms of the store's grant may pass to the next waiter of the same
+ * client without a request. That waiter's lease has a larger token. One claim serves at most four leases in this way.
+ * They must have the same length, and their callers must have been waiting when the claim was sent. Other clients see a
+ * single holder. If the store ends the claim early, only the lease that holds it at that time is reported as lost.
+ * There are no turns on a store that declares {@link dev.mortise.lock.spi.Guarantees#claimPerLease()}.
  *
- * <p><b>Errors.</b> A lock that somebody else holds gives an empty result. A wait retries {@linkplain
- * LockStoreException#isTransient() transient} failures until its patience ends or, without one, until the {@linkplain
- * LockClient.Builder#outageLimit outage limit}; it then throws the last {@link LockStoreException}. A permanent failure,
- * or any failure without patience, is thrown at once. The client undoes whatever a failed request may have acquired.
- * {@link IllegalStateException} means that the client is closed.
+ * <p><b>Errors.</b> A lock that another caller holds gives an empty result, not an exception. A wait retries
+ * {@linkplain LockStoreException#isTransient() transient} failures until its patience ends or, without one, until the
+ * {@linkplain LockClient.Builder#outageLimit outage limit}; it then throws the last {@link LockStoreException}. A
+ * permanent failure, or any failure without patience, is thrown at once. The client undoes whatever a failed request
+ * may have acquired. {@link IllegalStateException} means that the client is closed.
  */
 @CheckReturnValue
 public final class DistributedLock {
@@ -53,9 +53,9 @@ public final class DistributedLock {
     }
 
     /**
-     * The same lock with another lease: how long the store keeps the lock for a holder that stops renewing. It is
-     * raised to the store's minimum and rounded up to its unit. A lease below two call timeouts may be lost to a
-     * single renewal that gets no response.
+     * Returns this lock with another lease length, which is how long the store keeps the lock for a holder that stops
+     * renewing. It is raised to the store's minimum and rounded up to its unit. A lease below two call timeouts may be
+     * lost to a single renewal that gets no response.
      *
      * @throws IllegalArgumentException if it is above the store's maximum, or below both one second and four call
      *     timeouts
@@ -65,18 +65,18 @@ public final class DistributedLock {
     }
 
     /**
-     * The same lock, whose leases end by themselves one lease after they were acquired, as if by {@link #holdAtMost}.
-     * Where the store's own lease is shorter, it is renewed underneath until then.
+     * Returns this lock with leases that end one lease length after they were acquired, as with {@link #holdAtMost}. If
+     * the store grants a shorter lease, the client renews it until then.
      */
     public DistributedLock withoutRenewal() {
         return holdAtMost(lease);
     }
 
     /**
-     * The same lock, whose leases end at most this long after they were acquired, however long the holder needs. The
-     * holder is told as of any {@linkplain Loss loss}. A hand-over keeps this deadline.
+     * Returns this lock with leases that end at most this long after they were acquired, even if the holder has not
+     * finished. The holder is then notified of a {@link Loss}. A hand-over keeps this deadline.
      *
-     * @throws IllegalArgumentException if it is not positive
+     * @throws IllegalArgumentException if {@code most} is not positive
      */
     public DistributedLock holdAtMost(Duration most) {
         if (most.isNegative() || most.isZero()) {
@@ -86,8 +86,9 @@ public final class DistributedLock {
     }
 
     /**
-     * The same lock, held for this long in total: through any number of {@linkplain Lease#detach() hand-overs}, and
-     * whether or not a process is alive to renew it. It is {@code withLease(total).holdAtMost(total)}.
+     * Returns this lock with leases that last this long in total, through any number of {@linkplain Lease#detach()
+     * hand-overs}, and whether or not a process is alive to renew them. It equals
+     * {@code withLease(total).holdAtMost(total)}.
      *
      * @throws IllegalArgumentException as {@link #withLease}
      */
@@ -100,8 +101,8 @@ public final class DistributedLock {
     }
 
     /**
-     * Asks once, without waiting for a release or for others in this client. If this client holds the lock itself, the
-     * store is not asked.
+     * Tries once, without waiting for a release or for this client's other waiters. If this client already holds the
+     * lock, no request is sent.
      *
      * @return the lease, or empty if the lock is held
      */
@@ -110,7 +111,7 @@ public final class DistributedLock {
     }
 
     /**
-     * Waits for at most {@code patience}. The answer comes within that and one call timeout.
+     * Waits for at most {@code patience}. The call returns within that time plus one call timeout.
      *
      * @return the lease, or empty if the lock was held all that time
      */
@@ -126,18 +127,19 @@ public final class DistributedLock {
     }
 
     /**
-     * As {@link #tryAcquire(Duration)}, without a thread of the caller. A lease that arrives when the future is complete
-     * already, by a cancel, a timeout or in any other way, is released; completing it ends the wait.
+     * As {@link #tryAcquire(Duration)}, but does not block the caller. Cancelling or otherwise completing the future
+     * ends the wait, and a lease that arrives after that is released.
      */
     public CompletableFuture<Optional<Lease>> tryAcquireAsync(Duration patience) {
         return engine.acquireAsync(name, options(), LeaseOptions.patience(patience));
     }
 
     /**
-     * Waits for the lock, runs the body, and releases.
+     * Waits for the lock, runs the body, and releases the lock.
      *
-     * @throws LeaseLostException after the body, if the lease was lost meanwhile: what the body did may have been done
-     *     beside another holder. If the body threw, that is thrown, with the loss as a suppressed exception
+     * @throws LeaseLostException after the body, if the lease was lost meanwhile, so that the body may have overlapped
+     *     with another holder. If the body threw, its exception is thrown instead, with the loss as a suppressed
+     *     exception
      */
     public <E extends Exception> void run(LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
@@ -251,7 +253,7 @@ public final class DistributedLock {
         recipes.marks().reset(name);
     }
 
-    /** This lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
+    /** Returns a view of this lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
     public ThreadLock asLock() {
         return new ThreadLock(engine, recipes.threadHolds(), name, options());
     }
@@ -265,7 +267,7 @@ public final class DistributedLock {
         return electWith(held -> TermThread.start(engine, held, body));
     }
 
-    /** Simulations script their terms. */
+    /** Lets a simulation supply a scripted {@link Term}. */
     Election electWith(Function<Lease, Term> startTerm) {
         engine.context().requireOpen();
         Election election = new Election(engine, recipes.inspection(), name, options(), startTerm);

@@ -14,7 +14,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One candidate for the leadership of a name. For any thread.
+ * One candidate for the leadership of a name. Thread-safe.
  *
  * <pre>{@code
  * Election election = locks.lock("scheduler").elect(lease -> {
@@ -24,11 +24,11 @@ import org.jspecify.annotations.Nullable;
  * });
  * }</pre>
  *
- * <p>Each time the candidate gets the lock, the body runs on a new daemon thread. The lease's token is the term: it
- * grows from leader to leader, and the resource should reject older ones.
+ * <p>Each time the candidate gets the lock, the body runs on a new daemon thread. The lease's token identifies the
+ * term: it grows from leader to leader, and the resource should reject older ones.
  *
- * <p>The body is interrupted when the lease is lost, when only a fifth of it is left without a confirmed renewal, and by
- * {@link #resign}, {@link #close} and {@link LockClient#close}. The lock is released after the body has returned or
+ * <p>The body is interrupted when the lease is lost, when only a fifth of it is left without a confirmed renewal, and
+ * by {@link #resign}, {@link #close} and {@link LockClient#close}. The lock is released after the body has returned or
  * thrown. The candidate then pauses for one to two seconds, and campaigns again. It retries every store failure.
  */
 public final class Election implements AutoCloseable {

@@ -73,10 +73,10 @@ final class Engine {
     }
 
     /**
-     * Ends the claim, on the calling thread.
+     * Releases the hold, and waits for the store on the calling thread.
      *
-     * @return whether the store ended a live grant; false if it had ended before
-     * @throws LockStoreException if the store did not acknowledge; it is asked again in the background
+     * @return true if the hold was still live; false if it had already ended
+     * @throws LockStoreException if the store did not acknowledge the release, which is then retried in the background
      */
     boolean release(Hold hold) {
         Workers.Here here = context.workers().here();
@@ -157,7 +157,7 @@ final class Engine {
                 return;
             }
             if (Boolean.FALSE.equals(live)) {
-                // The store had ended it before: that is a loss, only nobody had noticed.
+                // The store had already ended the claim, so the lease was lost without notice.
                 Loss loss = new Loss(hold.claim().name(), hold.token(), Loss.Reason.REVOKED, context.store());
                 hold.lossSignal().fire(loss, context.workers().waiting());
                 context.events()
@@ -234,7 +234,7 @@ final class Engine {
         }
     }
 
-    /** What the engine holds on to, for tests of growth. */
+    /** Describes the sizes of the engine's collections, for leak tests. */
     String contents() {
         context.lock();
         try {

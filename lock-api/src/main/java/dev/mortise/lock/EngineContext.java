@@ -180,7 +180,7 @@ final class EngineContext {
         }
     }
 
-    /** Checks a lease that a user asks for, and fits it to the store. */
+    /** Validates a lease length that a user requests, and fits it to the store. */
     Duration requireLease(Duration asked) {
         return LeaseLengths.require(asked, guarantees, Duration.ofNanos(callTimeout), store);
     }
@@ -198,10 +198,10 @@ final class EngineContext {
         }
     }
 
-    /** Waits until the future is complete or the time has passed. Not under the mutex. */
+    /** Waits until the future is complete or the time has passed. The caller must not hold the mutex. */
     void await(CompletableFuture<?> done, long nanos) throws InterruptedException {
         if (time instanceof SystemTime) {
-            // Not on the client's timer, which stops when the client closes.
+            // The client's timer is not used, because it stops when the client closes.
             CountDownLatch latch = new CountDownLatch(1);
             CompletableFuture<?> unused = done.whenComplete((value, error) -> latch.countDown());
             boolean unusedResult = latch.await(nanos, TimeUnit.NANOSECONDS);

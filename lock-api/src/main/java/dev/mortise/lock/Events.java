@@ -8,14 +8,14 @@ import java.util.List;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
-/** Brings events to the listeners, in order, one at a time, on a thread that nothing else needs. */
+/** Delivers events to the listeners in order, one at a time, on a thread that no lock depends on. */
 final class Events {
     private static final int MOST = 10_000;
 
     private final String store;
     private final List<LockListener> listeners;
     private final Executor executor;
-    private final ArrayDeque<LockEvent> queue = new ArrayDeque<>(); // its own monitor guards it and the next two
+    private final ArrayDeque<LockEvent> queue = new ArrayDeque<>(); // Its monitor also guards the next two fields.
     private boolean running;
     private long dropped;
 

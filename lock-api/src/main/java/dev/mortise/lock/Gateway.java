@@ -12,9 +12,9 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The only way from the engine to a store. Each method returns at once, also when called under the engine's mutex; the
- * answer, or what the store threw, comes later on the executor given. Tests put a scripted store here, whose answers
- * come late, twice as late, or never.
+ * The engine's access to a backend. Each method returns at once, so it may be called under the engine's mutex. The
+ * response or the exception is delivered later, on the given executor. Tests substitute a scripted store whose
+ * responses come late or never.
  */
 interface Gateway {
     Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done);
@@ -23,7 +23,7 @@ interface Gateway {
 
     void release(Claim claim, Executor on, Answer<Boolean> done);
 
-    /** The same, and an acquire for the next in line where the store can do both at once. */
+    /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
     default void release(Claim claim, Claim next, Executor on, Passed done) {
         release(claim, on, (live, error) -> done.come(live, null, error));
     }
@@ -40,33 +40,37 @@ interface Gateway {
         on.execute(() -> done.come(true, null));
     }
 
-    /** Takes an answer, or what the store threw. A null answer without an error is for {@code adopt} to give. */
+    /** Receives a response or an exception. Both are null only when {@code adopt} finds no live claim. */
     interface Answer<T> {
         void come(@Nullable T answer, @Nullable Throwable error);
     }
 
-    /** Takes the answer to a release that is an acquire as well; no attempt if there was none, or nothing is known of it. */
+    /**
+     * Receives the result of a combined release and acquire. The attempt is null if none was made or its outcome is
+     * unknown.
+     */
     interface Passed {
         void come(@Nullable Boolean live, @Nullable Attempt attempt, @Nullable Throwable error);
     }
 
-    /** A call under way. */
+    /** An acquire call in progress. */
     interface Call {
-        /** Asks it to come back early; it still answers. */
+        /** Interrupts the call, unless it runs on the user's thread. Its callback still runs. */
         void interrupt();
 
-        /** The same, even on the user's own thread: for a close that cannot close the backend yet. */
+        /**
+         * Interrupts the call even on the user's thread, for a client that is closing but cannot close its backend yet.
+         */
         default void abort() {
             interrupt();
         }
     }
 
-    /** The real one: a backend's blocking calls. */
     static Gateway to(LockBackend backend) {
         return new Blocking(backend);
     }
 
-    /** A backend's blocking calls, each on the executor given for it. */
+    /** Runs each blocking call of a backend on the executor given for it. */
     final class Blocking implements Gateway {
         private final LockBackend backend;
 
@@ -133,7 +137,7 @@ interface Gateway {
             @Nullable T answer;
             try {
                 answer = call.ask();
-            } catch (Throwable e) { // Also errors: whatever it was, its effect in the store is to be looked after.
+            } catch (Throwable e) { // Errors too: the engine must undo the call's possible effect in the store.
                 done.come(null, e);
                 return;
             }
@@ -141,9 +145,9 @@ interface Gateway {
         }
 
         /**
-         * Interrupts the thread of the call only while it is in the call, so that no interrupt strays elsewhere. Only
-         * {@link #abort} interrupts a user's thread. A call that has not begun by then is not sent, because its undo may
-         * be on its way.
+         * Interrupts the calling thread only while it is inside the backend, so that the interrupt cannot reach other
+         * work. Only {@link #abort} interrupts a user's thread. A call that is interrupted before it starts is not
+         * sent, because its undo may already be in flight.
          */
         private static final class Interruptible implements Runnable, Call {
             private final Question<Attempt> call;

@@ -10,9 +10,9 @@ import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the engine knows of one lease: of a grant, or of a turn of one. The handle is held weakly, so that a dropped one can
- * be noticed; the engine's timers and the signal of loss hang on this, not on the handle. Guarded by the engine's mutex, but for
- * what is volatile.
+ * The engine's state for one lease. It refers to the user's {@link Lease} weakly, so that a leaked one can be detected;
+ * alarms and the loss signal refer only to this object. Guarded by the engine's mutex, except for reads of the volatile
+ * fields.
  */
 final class Hold {
     enum State {
@@ -23,17 +23,17 @@ final class Hold {
     }
 
     /**
-     * How many leases of one client a claim may serve, in turn. So few that the tokens of stores that count microseconds
-     * stay below 2^53 until 2041: in a script of Redis, in JSON and in JavaScript numbers are exact up to there.
+     * How many leases of one client a claim may serve in turn. With four, tokens from a microsecond clock stay below
+     * 2^53 until 2041, and so remain exact in Redis scripts, JSON and JavaScript.
      */
     static final int TURNS = 4;
 
-    /** The last turn begins so soon after the grant: whoever waits in other clients waits for little more than one hold. */
+    /** The last turn begins within this many nanoseconds of the grant, which limits the extra wait of other clients. */
     static final long TURNS_WITHIN = 100_000_000;
 
     /**
-     * On a fair store where each lease needs a claim, whoever waits in this client takes a place in the store's queue so soon
-     * after the grant: before, the release may give him the lock in the same request.
+     * On a fair store without turns, a local waiter joins the store's queue this many nanoseconds after the grant.
+     * Until then, the holder's release may acquire for the waiter in the same request.
      */
     static final long PASSED_WITHIN = 10_000_000;
 
@@ -42,7 +42,7 @@ final class Hold {
 
     private final Claim claim;
 
-    /** What users get: the store's token, and the turn. */
+    /** The token that users see, computed from the store's token and the turn. */
     private final long token;
 
     private final long acquiredAt;
@@ -54,16 +54,18 @@ final class Hold {
 
     private final long grantedAt;
 
-    /** The last to come into a line before the store was asked for the claim. Those behind get no turn of it. */
+    /**
+     * The number of the last waiter that arrived before the claim was sent. Later waiters get no turn of this claim.
+     */
     private final long lastInLine;
 
     private final Caller caller;
     private WeakReference<Lease> handle = new WeakReference<>(null);
 
-    /** Written under the mutex, read without: the answer to {@code isHeld()} waits for nobody. */
+    /** Written under the mutex and read without it, so that {@code isHeld()} does not block. */
     private volatile State state = State.HELD;
 
-    /** The moment from which the holder must not count on the lease any more. Written under the mutex. */
+    /** The time from which the holder must not rely on the lease. Written under the mutex. */
     private volatile long end;
 
     private Grant grant;
@@ -71,7 +73,7 @@ final class Hold {
     private final long enough;
     private long deadline;
 
-    /** When to look next: whether the handle is still there, and whether to renew. */
+    /** When to check next for a leaked handle and a due renewal. */
     private long nextLook;
 
     private boolean inFlight;
@@ -80,17 +82,18 @@ final class Hold {
 
     private final LossSignal lossSignal = new LossSignal();
 
-    /** Completed when the renewal in flight has come back, for one who must not send a second. */
+    /** Completes when the renewal in flight returns. A detach waits for it instead of sending a second renewal. */
     private @Nullable CompletableFuture<Void> landed;
 
-    /** The first lease of a claim. */
+    /** Creates the first hold of a claim. */
     Hold(Grant grant, TokenScale tokens, long lastInLine, long holdAtMost, long now, Caller caller) {
         this(grant, tokens, 0, now, lastInLine, holdAtMost, start(grant, holdAtMost, now), now, caller);
     }
 
     /**
-     * From when the limit must be covered by leases. A renewal makes a dead holder's claim outlast the limit, so none is
-     * sent to make up for the latency of the acquire. A shared lease or a session can be much older than that.
+     * Returns the time from which a limited hold's length is counted when deciding whether to renew. A renewal would
+     * make a dead holder's claim outlast the limit, so none is sent only to make up for the latency of the acquire. A
+     * shared lease or a session can be much older than that latency, and is renewed.
      */
     private static long start(Grant grant, long holdAtMost, long now) {
         return Nanos.later(grant.since(), now - Math.min(holdAtMost / 10, LATENCY));
@@ -116,7 +119,7 @@ final class Hold {
         this.acquiredAt = now;
         this.caller = caller;
         fixedEnd = now + holdAtMost;
-        // A lease as long as the hold may last ends by itself in time: nothing of it needs to be renewed.
+        // A lease that covers the whole limit needs no renewal.
         enough = holdAtMost == Nanos.FOREVER ? fixedEnd : since + holdAtMost - margin(holdAtMost);
         deadline = deadline(grant);
         count();
@@ -180,7 +183,7 @@ final class Hold {
         handle = new WeakReference<>(lease);
     }
 
-    /** Whether the garbage collector has taken the user's handle. */
+    /** Whether the user's {@link Lease} was garbage-collected. */
     boolean isLeaked() {
         return handle.get() == null;
     }
@@ -204,10 +207,11 @@ final class Hold {
     }
 
     /**
-     * Whether this one may have the claim next, as it is. Only who stood in line before the store was asked: so every lease
-     * that was acquired before he asked had been answered before the claim was sent, and the claim's token is larger, whatever
-     * has become of the claim in the store since. And only while a renewal is neither due nor under way, so that what is
-     * left of the lease is what every holder has at times.
+     * Whether this waiter may take the claim's next turn.
+     *
+     * <p>The waiter must have arrived before the claim was sent. Every lease that was acquired before its call then
+     * precedes the claim and has a smaller token, whatever has happened to the claim since. No renewal may be due or in
+     * flight, so that the waiter gets as much of the lease as any holder can expect.
      */
     boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()
@@ -220,22 +224,22 @@ final class Hold {
                 && !Nanos.reached(now, deadline);
     }
 
-    /** When the time for turns is over, should {@link #mayServe} be true until then. */
+    /** The latest time at which a turn may begin. */
     private long lastTurn() {
         return grantedAt + TURNS_WITHIN;
     }
 
-    /** Until when whoever is next waits for the release and for nothing else, on a fair store. */
+    /** On a fair store, the time until which the next local waiter stays out of the store's queue. */
     long placeFrom(long number, LeaseOptions options, long now) {
         return mayServe(number, options, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + PASSED_WITHIN : now;
     }
 
-    /** The next lease of the claim. */
+    /** Creates the hold for the claim's next turn. */
     Hold next(LeaseOptions options, Caller caller, long now) {
         return new Hold(grant, tokens, turn + 1, grantedAt, lastInLine, options.holdAtMost(), now, now, caller);
     }
 
-    /** The lower bound of the lease's end: 1 % for clocks that run at different speeds, and 2 ms for coarse ones. */
+    /** The lease's end, less a margin of 1 % for clock drift and 2 ms for clock resolution. */
     static long deadline(Grant grant) {
         long lease = Nanos.of(grant.lease());
         return grant.since() + lease - margin(lease);
@@ -250,7 +254,9 @@ final class Hold {
         nextLook = grant.since() + Nanos.of(grant.lease()) / 3;
     }
 
-    /** Leases looked at together if they are due within this: at most one call a second at the default lease. */
+    /**
+     * Holds that are due within this time share a renewal, which gives at most one call a second at the default lease.
+     */
     private long slack() {
         return Nanos.of(grant.lease()) / 30;
     }
@@ -260,7 +266,7 @@ final class Hold {
         return !Nanos.reached(deadline, enough);
     }
 
-    /** Takes a confirmed renewal. The deadline never comes earlier: what was confirmed stays true. */
+    /** Applies a confirmed renewal. The deadline never moves back, because earlier confirmations remain valid. */
     void renewed(Grant renewed, long now) {
         grant = renewed;
         deadline = Nanos.later(deadline, deadline(renewed));

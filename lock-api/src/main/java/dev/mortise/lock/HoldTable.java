@@ -52,7 +52,7 @@ final class HoldTable {
         return hold;
     }
 
-    /** Whether this client holds a later grant of the name, so that this one, answered late, must have ended. */
+    /** Whether this client holds a later grant of the name, which proves that this late-arriving grant has ended. */
     boolean outdated(Grant grant) {
         Hold newer = ownHold(grant.name());
         return newer != null && newer.grant().token() > grant.token();
@@ -62,7 +62,7 @@ final class HoldTable {
         String name = hold.claim().name();
         Hold before = holds.get(name);
         if (before != null) {
-            // The store gave the lock away again, so the earlier grant has ended, whether anybody has said so or not.
+            // The store has granted the lock again, so the earlier grant has ended.
             lose(before, Loss.Reason.REVOKED);
         }
         Lease lease = newLease.apply(hold);
@@ -150,10 +150,10 @@ final class HoldTable {
         }
     }
 
-    /** Live, ended, or unknown: the third answer neither lengthens the lease nor ends it. */
+    /** Applies a result of live, ended or unknown. An unknown result neither extends the lease nor ends it. */
     private void applyRenewal(Hold hold, @Nullable Grant live, boolean ended, @Nullable Throwable failure, long now) {
         if (hold.isExpired(now)) {
-            lose(hold, Loss.Reason.EXPIRED); // whatever the answer says: a lost lease does not come back
+            lose(hold, Loss.Reason.EXPIRED); // A late confirmation does not revive a lease.
             return;
         }
         if (ended) {
@@ -185,7 +185,7 @@ final class HoldTable {
         hold.finish(state, context.alarms());
     }
 
-    /** Ends a hold that nobody took. */
+    /** Ends a hold that no caller wants, and releases its claim in the background. */
     void giveUp(Hold hold) {
         end(hold, Hold.State.RELEASED);
         undos.add(hold.claim(), hold.token(), false);
@@ -194,7 +194,7 @@ final class HoldTable {
 
     private void lose(Hold hold, Loss.Reason reason) {
         notifyLoss(hold, new Loss(hold.claim().name(), hold.token(), reason, context.store()));
-        // Also after REVOKED: where a claim lives in a connection, something of it may be left there.
+        // Even a revoked claim is released, because the backend may still keep a connection for it.
         undos.add(hold.claim(), hold.token(), false);
         onFreed.accept(hold.claim().name());
     }
@@ -231,7 +231,7 @@ final class HoldTable {
         if (!hold.isExpired(context.now())) {
             return true;
         }
-        // Decided under the mutex, so that a renewal just confirmed cannot make false true again.
+        // Decided under the mutex, so that a concurrent renewal cannot revive a lease that was reported as lost.
         context.lock();
         try {
             if (hold.isActive() && hold.isExpired(context.now())) {
@@ -290,7 +290,7 @@ final class HoldTable {
         }
     }
 
-    /** Converts the store's token to the lease's token. For another client's claim, that of the first turn. */
+    /** Converts the store's token to the lease's token. Another client's claim gets the token of its first turn. */
     Holder shown(String name, Holder holder) {
         context.lock();
         try {

@@ -22,18 +22,17 @@ import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Locks in this process's memory, for tests: with {@link VirtualTime} as the clock, the loss of a lease is tested without
- * sleeping. It is also the reference for authors of backends. For any thread; several clients may share one instance,
- * which stands for several processes with one store, and which their closing leaves open.
+ * Keeps locks in this process's memory, for tests. With {@link VirtualTime}, a test can lose a lease without sleeping.
+ * This class is also the reference for backend authors. Thread-safe: several clients may share one instance to stand
+ * for several processes, and closing a client leaves the instance open.
  *
- * <p>Strict in what the contract leaves open: a claim ends exactly at the end of its lease, and tokens begin at 1, those of
- * leases at 4.
+ * <p>A claim ends exactly at the end of its lease. The tokens of claims start at 1, so those of leases start at 4.
  */
 public final class InMemoryBackend implements LockBackend {
     private static final Duration PAUSE = Duration.ofMillis(10);
 
     private static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
-            // There is no server, no connection and no clock that anything could befall.
+            // The other events need a server, a connection or a wall clock.
             .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH)
             .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH)
             .leases(Duration.ofMillis(10), Duration.ofDays(365), Duration.ofMillis(1))
@@ -45,7 +44,7 @@ public final class InMemoryBackend implements LockBackend {
 
     private final TimeSource time;
     private final Map<String, Entry> live = new HashMap<>();
-    private final Map<String, Long> tokens = new HashMap<>(); // kept after a release: tokens only grow
+    private final Map<String, Long> tokens = new HashMap<>(); // Kept after a release, so that tokens grow.
     private final Map<String, Mark> marks = new HashMap<>();
 
     private record Entry(String owner, long token, long lease, long end) {
@@ -56,12 +55,12 @@ public final class InMemoryBackend implements LockBackend {
 
     private record Mark(String owner, long value) {}
 
-    /** Locks that live by the machine's clock. */
+    /** Creates a store that uses the machine's monotonic clock. */
     public InMemoryBackend() {
         this(new SystemTime());
     }
 
-    /** Locks that live by this clock, which must be that of their clients too. */
+    /** Creates a store that uses this clock. Its clients must use the same one. */
     public InMemoryBackend(TimeSource time) {
         this.time = Objects.requireNonNull(time, "time");
     }
@@ -174,9 +173,9 @@ public final class InMemoryBackend implements LockBackend {
     }
 
     /**
-     * Ends the claim of this name behind its holder's back, as an administrator or a failover would.
+     * Ends the claim of this name without notifying its holder, as an administrator or a failover would.
      *
-     * @return whether there was one
+     * @return whether the name had a live claim
      */
     public synchronized boolean evict(String name) {
         return live(name, time.nanoTime()) != null && live.remove(name) != null;

@@ -19,16 +19,15 @@ import java.util.function.Consumer;
  * }
  * }</pre>
  *
- * <p><b>What is safe.</b> Only the {@link #token()}, checked by the protected resource at every read and write, keeps a
- * holder whose lease has run out from doing harm: a process can be stopped between any check of its own and the write
- * that follows. {@link #isHeld()}, {@link #ensureHeld()} and {@link #onLoss} are for stopping early, never for safety.
+ * <p><b>Safety.</b> A process can pause between any check and the write that follows. Only the {@link #token()},
+ * checked by the protected resource at every read and write, keeps an expired holder from doing harm.
+ * {@link #isHeld()}, {@link #ensureHeld()} and {@link #onLoss} let a holder stop early, but do not make its work safe.
  *
- * <p>A lease belongs to nobody's thread: any thread may use it, hand it on and release it, several at a time. It is not
- * re-entrant: acquiring the same name again waits for its release, also on the same thread.
+ * <p>A lease is thread-safe and not bound to a thread: any thread may use or release it. It is not reentrant, so
+ * acquiring the same name again waits for its release, even on the same thread.
  *
- * <p>A lease that is dropped without being released is noticed when the garbage collector has taken it: it is no longer
- * renewed, it is released, and one warning shows where it was acquired. One with a callback or stage of its loss given out
- * counts as used.
+ * <p>If a lease is garbage-collected without a release, the client releases it and logs a warning that shows where it
+ * was acquired. A lease with a loss callback or a {@link #lost()} stage is never collected while it is held.
  */
 public final class Lease implements AutoCloseable {
 
@@ -73,35 +72,35 @@ public final class Lease implements AutoCloseable {
     }
 
     /**
-     * The fencing token: positive, larger than that of every lease of this name that was acquired before this one was
-     * asked for. The same for the whole life of the lease. Give it to the resource with every request.
+     * Returns the fencing token, which the holder passes to the resource with every request. It is positive, constant
+     * for the life of the lease, and larger than the token of every lease of this name that was acquired before this
+     * acquire began.
      *
-     * <p>It is the number that the store gave to the claim, or, where a claim may serve several leases {@linkplain
-     * DistributedLock in turn}, four times that and the turn. The {@linkplain LockClient.Builder#tokenEpoch
-     * token epoch} fills the top bits.
+     * <p>It is the store's token for the claim or, on a store with {@linkplain DistributedLock turns}, four times that
+     * token plus the turn's index. The {@linkplain LockClient.Builder#tokenEpoch token epoch} fills the top bits.
      */
     public long token() {
         return control.token();
     }
 
     /**
-     * A lower bound of the time for which the lease is still good without a further renewal; zero once it is released or
-     * lost. No I/O.
+     * Returns a lower bound for how long the lease stays valid without another renewal; zero once it is released or
+     * lost. Does no I/O.
      */
     public Duration remaining() {
         return control.remaining();
     }
 
     /**
-     * Whether the lease can still be counted on, by this machine's monotonic clock alone: false from its deadline on,
-     * whatever the store or the network does, and never true again. No I/O. For stopping early, not for safety.
+     * Whether the lease is still valid by this machine's monotonic clock. It is false from the deadline on, whatever
+     * the store or the network does, and never becomes true again. Does no I/O. Use it to stop early, not for safety.
      */
     public boolean isHeld() {
         return control.isHeld();
     }
 
     /**
-     * The checkpoint for long loops. No I/O.
+     * Throws unless the lease is held. Call it in long loops, to stop early. Does no I/O.
      *
      * @throws LeaseLostException if the lease was lost
      * @throws IllegalStateException if it was released or detached
@@ -111,35 +110,35 @@ public final class Lease implements AutoCloseable {
     }
 
     /**
-     * Calls {@code callback} once if the lease is lost; at once if it was lost before; never after a release. On a thread
-     * of the client that it may keep as long as it likes. Late by at most the timer's delay, which a busy or stopped
-     * machine lengthens; {@link #isHeld()} is never late.
+     * Registers a callback that runs once if the lease is lost, promptly if it is lost already, and never after a
+     * successful release. It runs on one of the client's threads and may block. A busy or paused machine can delay it,
+     * whereas {@link #isHeld()} is never late.
      */
     public void onLoss(Consumer<? super Loss> callback) {
         control.onLoss(this, Objects.requireNonNull(callback, "callback"));
     }
 
-    /** A stage that completes if the lease is lost, and never if it is released. */
+    /** Returns a stage that completes if the lease is lost, and never if it is released. */
     @CheckReturnValue
     public CompletionStage<Loss> lost() {
         return control.lost(this).minimalCompletionStage();
     }
 
     /**
-     * Ends the lease and tells the store, or passes the lock on to the next in line of this client. Idempotent.
+     * Ends the lease, and releases it in the store or passes it to this client's next waiter. Idempotent.
      *
-     * @return true if this call ended it in time; false if it had been released or lost before. That the store had ended it
-     *     early is only known if the store was asked
-     * @throws LockStoreException if the store did not acknowledge. The lease is over all the same; the client goes on
-     *     asking the store until it acknowledges or the claim must have ended by itself
+     * @return true if this call ended a live lease; false if it was already released or lost. A {@linkplain
+     *     DistributedLock turn} sends no request, and so cannot detect that the store ended the lease early
+     * @throws LockStoreException if the store did not acknowledge the release. The lease has ended anyway, and the
+     *     client retries until the store acknowledges or the claim must have expired
      */
     public boolean release() {
         return control.release();
     }
 
     /**
-     * As {@link #release()}, but never throws: what the store did not acknowledge is logged, and goes on in the
-     * background. Waits at most the call timeout.
+     * As {@link #release()}, but logs a release that the store did not acknowledge instead of throwing. The client
+     * retries it in the background. Waits for at most the call timeout.
      */
     @Override
     public void close() {

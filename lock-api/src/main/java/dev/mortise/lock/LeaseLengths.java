@@ -8,7 +8,7 @@ import java.time.Duration;
 final class LeaseLengths {
     private LeaseLengths() {}
 
-    /** A renewal comes at a third of the lease, and should have time for a retry. */
+    /** Requires a lease long enough for a failed renewal, which is sent after a third of it, to be retried. */
     static void requireRetries(Duration lease, Duration callTimeout) {
         if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
             throw new IllegalArgumentException(

@@ -2,7 +2,7 @@ package dev.mortise.lock;
 
 import java.util.Objects;
 
-/** The lease ended other than by release. What was done since then may have been done by two holders at a time. */
+/** The lease ended without a release. Work done since then may have overlapped with another holder's. */
 public final class LeaseLostException extends LockException {
     private static final long serialVersionUID = 1;
 
@@ -13,7 +13,7 @@ public final class LeaseLostException extends LockException {
         this.loss = Objects.requireNonNull(loss, "loss");
     }
 
-    /** What was lost, when, and why. */
+    /** Returns which lease was lost, and why. */
     public Loss loss() {
         return loss;
     }

@@ -4,7 +4,7 @@ import dev.mortise.lock.internal.Nanos;
 import java.time.Duration;
 
 /**
- * What is asked for: the lease, and how long to hold at most.
+ * The lease length that a caller requests, and the limit of its hold.
  *
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
  */

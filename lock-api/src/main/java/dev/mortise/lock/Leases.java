@@ -8,7 +8,7 @@ import java.util.function.Consumer;
 
 /**
  * The leases of a {@link LockSet}. Each name has its own token; the set has none. If one lease is lost, the others stay
- * held until {@link #close()}. For any thread.
+ * held until {@link #close()}. Thread-safe.
  */
 public final class Leases implements AutoCloseable {
     private final List<Lease> leases;

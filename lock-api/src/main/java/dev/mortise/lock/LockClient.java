@@ -30,7 +30,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A connection to a store of locks. One per store and process is enough; for any number of threads.
+ * A connection to a lock store. It is thread-safe, and a process needs only one per store.
  *
  * <pre>{@code
  * try (LockClient locks = LockClient.connect("jdbc:sqlite:/var/lib/app/locks.db")) {
@@ -38,24 +38,27 @@ import org.jspecify.annotations.Nullable;
  * }
  * }</pre>
  *
- * <h2>What it does not do</h2>
+ * <h2>Guarantees</h2>
  *
- * It does not keep a process from working after its lease has run out: no lock can, since a process may be stopped between
- * any check and the write that follows. It gives every lease a fencing token, and the protected resource rejects the older
- * one. It does not bind leases to threads; {@link DistributedLock#asLock()} gives a reentrant view that
- * does. It does not order waiters of different clients unless its store is {@linkplain Guarantees#fair() fair}; on
- * others up to four who wait in one client can be served in a row ({@linkplain DistributedLock in turn}).
+ * At most one lease of a name is held at a time, through every event that the store's {@link #guarantees()} list. The
+ * client renews a lease after a third of its length. The lease is lost at its deadline, which counts from before the
+ * last confirmed request was sent, less 1 % and 2 ms for clock differences. If a claim may remain in the store (after
+ * an acquire without a response, a lost lease or a leaked one), the client retries its release until the store
+ * acknowledges it or the claim must have expired.
  *
- * <h2>What it does</h2>
+ * <h2>Limits</h2>
  *
- * At most one lease of a name is held at a time, through every event that the store's {@link #guarantees()} name. A held
- * lease is renewed at a third of its length. It counts as lost at its deadline, which is counted from before the last
- * confirmed request was sent and shortened by 1 % and 2 ms for clocks that differ. Whatever the store has not confirmed to
- * have ended (an acquire without an answer, a lost lease, a dropped handle) is released again and again until the store
- * acknowledges, or the claim must have ended by itself.
- *
- * <p>Limits: the machine's monotonic clock must run; one that stands still while the machine sleeps makes a holder believe
- * in a lease that has ended, and only the token helps. Two clients in one process do not share the line of waiters.
+ * <ul>
+ * <li>No lock can stop a process from working after its lease has expired, because a process can pause between any
+ *     check and the write that follows. Each lease therefore has a fencing token, and the protected resource must
+ *     reject older tokens.
+ * <li>A monotonic clock that stops while the machine sleeps makes a holder trust an expired lease. Only the token helps
+ *     then.
+ * <li>Leases are not bound to threads. {@link DistributedLock#asLock()} gives a reentrant view that is.
+ * <li>Waiters of different clients are served in order only on a {@linkplain Guarantees#fair() fair} store. Up to four
+ *     waiters of one client may be served in a row, as {@linkplain DistributedLock turns}. Two clients in one process
+ *     do not share a queue.
+ * </ul>
  */
 @CheckReturnValue
 public final class LockClient implements AutoCloseable {
@@ -77,10 +80,10 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * Connects to the store of this URI, found by its scheme among the modules on the class path. Does I/O. Unless
-     * {@code call-timeout} is set, a connect that times out is retried until 2 s after its first failure.
+     * Connects to the store at this URI. The scheme selects a backend on the class path. Unless {@code call-timeout} is
+     * set, a connect that times out is retried until 2 s after its first failure.
      *
-     * @throws IllegalArgumentException if the URI, its scheme or an option is not known or makes no sense
+     * @throws IllegalArgumentException if the URI or an option is invalid, or no backend has the scheme
      * @throws LockStoreException if the store cannot be used
      */
     public static LockClient connect(String uri) {
@@ -88,14 +91,15 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * The same, with more options than the URI has. Beside its own, every store takes {@code lease}, {@code
-     * call-timeout}, {@code label}, {@code outage-limit}, {@code token-epoch} and {@code password-file}.
+     * As {@link #connect(String)}, with options in addition to those in the URI. Besides its own options, every store
+     * accepts {@code lease}, {@code call-timeout}, {@code label}, {@code outage-limit}, {@code token-epoch} and
+     * {@code password-file}.
      */
     public static LockClient connect(String uri, Map<String, String> options) {
         return builder(uri, options).build();
     }
 
-    /** A client still to be configured, for the store of this URI. */
+    /** Returns a builder of a client for the store at this URI. */
     public static Builder builder(String uri, Map<String, String> options) {
         return builderFor(new StoreAddress(uri, options, Providers.find()));
     }
@@ -104,27 +108,26 @@ public final class LockClient implements AutoCloseable {
         return new Builder(address, null);
     }
 
-    /** A client still to be configured, for a backend that is open. The client closes it. */
+    /** Returns a builder of a client for an open backend. Closing the client closes the backend. */
     public static Builder builder(LockBackend backend) {
         return new Builder(null, Objects.requireNonNull(backend, "backend"));
     }
 
-    /** What the store promises. */
+    /** Returns the store's guarantees. */
     public Guarantees guarantees() {
         return engine.guarantees();
     }
 
-    /** The lease of locks that ask for no other. */
+    /** Returns the default lease length of this client's locks. */
     public Duration lease() {
         return lease;
     }
 
     /**
-     * A lock, with the client's lease. Does no I/O.
+     * Returns the lock of this name, with the client's default lease. Does no I/O.
      *
-     * @param name any text that is not empty, has no unpaired surrogates and is at most 512 bytes in UTF-8; told apart by
-     *     case
-     * @throws IllegalArgumentException if it is none
+     * @param name case-sensitive, non-empty text of at most 512 bytes in UTF-8, without unpaired surrogates
+     * @throws IllegalArgumentException if the name is invalid
      */
     public DistributedLock lock(String name) {
         return new DistributedLock(recipes, Claim.requireName(name), lease, Nanos.FOREVER);
@@ -154,17 +157,18 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * Who holds the lock, for people and logs, never for decisions: it can be out of date when it arrives.
+     * Returns the lock's holder, for operators and logs. Do not base decisions on it, because it can be out of date
+     * when it arrives.
      *
-     * @throws LockStoreException if the store did not answer
+     * @throws LockStoreException if the store did not respond
      */
     public Optional<Holder> holder(String name) {
         return recipes.inspection().holder(Claim.requireName(name));
     }
 
     /**
-     * The held locks whose names start with {@code prefix}, sorted by name. For people and logs: it is not a snapshot.
-     * If there are more than {@code limit}, the store chooses which to return.
+     * Returns the held locks whose names start with {@code prefix}, sorted by name. The result is for operators and
+     * logs, and is not an atomic snapshot. If there are more than {@code limit}, the store chooses which to return.
      *
      * @param prefix literal text; empty for all locks
      * @throws IllegalStateException if the store {@linkplain Guarantees#lists() cannot list}
@@ -214,17 +218,17 @@ public final class LockClient implements AutoCloseable {
         return "locks in " + engine.store();
     }
 
-    /** For tests: what the engine holds on to. */
+    /** Describes the sizes of the engine's collections, for leak tests. */
     String contents() {
         return engine.contents();
     }
 
-    /** For tests: how many wait for the name in this client. */
+    /** Returns the number of this client's waiters for the name, for tests. */
     int waiting(String name) {
         return engine.waiting(name);
     }
 
-    /** What a client may be told before it connects. Not for several threads. */
+    /** Configures a client before it connects. Not thread-safe. */
     public static final class Builder {
         private final @Nullable StoreAddress address;
         private final @Nullable LockBackend backend;
@@ -254,7 +258,7 @@ public final class LockClient implements AutoCloseable {
             return uri.options().containsKey(option.name()) ? uri.get(option) : null;
         }
 
-        /** The lease of locks that ask for no other; 30 s unless told. */
+        /** Sets the default lease length of the client's locks; 30 s by default. */
         @CanIgnoreReturnValue
         public Builder lease(Duration lease) {
             this.lease = Objects.requireNonNull(lease, "lease");
@@ -262,8 +266,8 @@ public final class LockClient implements AutoCloseable {
         }
 
         /**
-         * The longest that a call to the store may take, beyond the patience of an acquire; 3 s or a quarter of the
-         * lease, whichever is less, unless told. At most a quarter of the client's lease.
+         * Sets how long a call to the store may take, in addition to the patience of an acquire. It must be at most a
+         * quarter of the client's lease. The default is that quarter or 3 s, whichever is less.
          */
         @CanIgnoreReturnValue
         public Builder callTimeout(Duration callTimeout) {
@@ -295,35 +299,40 @@ public final class LockClient implements AutoCloseable {
             return this;
         }
 
-        /** Who this is, for people who ask for the holder: printable ASCII; host and process unless told. */
+        /**
+         * Sets the text that identifies this client as a {@link Holder}: at most 96 printable ASCII characters, without
+         * space and tilde. The default is the host name and the process id.
+         */
         @CanIgnoreReturnValue
         public Builder label(String label) {
             this.label = Objects.requireNonNull(label, "label");
             return this;
         }
 
-        /** Adds a listener. */
+        /** Adds a listener for this client's events. */
         @CanIgnoreReturnValue
         public Builder listener(LockListener listener) {
             listeners.add(Objects.requireNonNull(listener, "listener"));
             return this;
         }
 
-        /** The clock; {@link VirtualTime} in tests, the machine's unless told. */
+        /** Sets the clock, such as {@link VirtualTime} in a test. The default is the machine's clock. */
         @CanIgnoreReturnValue
         public Builder time(TimeSource time) {
             this.time = Objects.requireNonNull(time, "time");
             return this;
         }
 
-        /** For simulations, which schedule the threads. */
+        /** Lets a simulation schedule the client's threads. */
         @CanIgnoreReturnValue
         Builder workers(Workers workers) {
             this.workers = workers;
             return this;
         }
 
-        /** Connects, if this was made from a URI. Throws as {@link LockClient#connect(String)} does. */
+        /**
+         * Creates the client, and connects if the builder has a URI. Throws as {@link LockClient#connect(String)} does.
+         */
         @CheckReturnValue
         public LockClient build() {
             Duration lease = this.lease == null ? DEFAULT_LEASE : this.lease;
@@ -396,7 +405,7 @@ public final class LockClient implements AutoCloseable {
                     host = Files.readString(Path.of("/proc/sys/kernel/hostname"))
                             .trim();
                 } catch (IOException | RuntimeException e) {
-                    // Not Linux. A look-up of the own address could take seconds, for a text that only people read.
+                    // This is not Linux. A DNS look-up could take seconds, which is too long for a label.
                     host = System.getenv().getOrDefault("HOSTNAME", "host");
                 }
                 String whole = host.replaceAll("[^A-Za-z0-9.-]", "-") + ":"

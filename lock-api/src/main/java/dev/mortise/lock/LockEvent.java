@@ -38,23 +38,23 @@ public final class LockEvent {
 
     /** What happened. */
     public enum Kind {
-        /** The store is asked for the lock. */
+        /** The client sent an acquire request. */
         ATTEMPT,
-        /** The lock was not acquired: held by somebody else until the patience ended, or the store failed. */
+        /** An acquire ended without the lock, because it stayed held or the store failed. */
         WAITED,
         /** The lock was acquired. */
         ACQUIRED,
         /** The store confirmed a renewal. */
         RENEWED,
-        /** A renewal was not answered; the lease is still good for {@link #remaining()}, and the store is asked again. */
+        /** A renewal was not confirmed, and will be retried. The lease is still valid for {@link #remaining()}. */
         UNCERTAIN,
-        /** The lease was lost, or reached the end chosen for it. */
+        /** The lease was lost, or reached the limit of its hold. */
         LOST,
         /** The lease was released by its holder, or detached to be handed over. */
         RELEASED,
-        /** The store did not acknowledge a release; it is asked again until the claim must have ended by itself. */
+        /** The store did not acknowledge a release. The client retries until the claim must have expired. */
         UNRELEASED,
-        /** The holder dropped its handle without releasing it; the client released it. */
+        /** The lease was garbage-collected without a release, so the client released it. */
         LEAKED
     }
 
@@ -72,7 +72,7 @@ public final class LockEvent {
         return name;
     }
 
-    /** The owner id of the claim, which leases that it serves in turn have in common; empty if none was made. */
+    /** The owner id of the claim, which all its turns share; empty if no claim was made. */
     public String owner() {
         return owner;
     }
@@ -82,17 +82,22 @@ public final class LockEvent {
         return token == 0 ? OptionalLong.empty() : OptionalLong.of(token);
     }
 
-    /** ACQUIRED, WAITED: since the acquire was called. RELEASED, LOST, LEAKED: since it was acquired. Else zero. */
+    /**
+     * The time since the acquire was called (ACQUIRED, WAITED), or since the lease was acquired (RELEASED, LOST,
+     * LEAKED, and the first UNRELEASED of a release by the holder). Otherwise zero.
+     */
     public Duration took() {
         return took;
     }
 
-    /** The lower bound of what is left of the lease, at the time of the event. */
+    /** A lower bound for the remaining time of the lease when the event occurred. */
     public Duration remaining() {
         return remaining;
     }
 
-    /** What the store threw: for UNCERTAIN, UNRELEASED, WAITED after a failure, and an ATTEMPT that retries one. */
+    /**
+     * The store's exception, for UNCERTAIN, UNRELEASED, WAITED after a failure, and an ATTEMPT that retries a failure.
+     */
     public Optional<Throwable> cause() {
         return Optional.ofNullable(cause);
     }

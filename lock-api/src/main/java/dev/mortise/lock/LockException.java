@@ -3,8 +3,8 @@ package dev.mortise.lock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The base of what Mortise throws. Bad arguments are {@link IllegalArgumentException} instead, and use of a closed
- * client {@link IllegalStateException}: those are mistakes in the program, these are facts of the world.
+ * The base class of Mortise's exceptions. Programming errors are not among them: an invalid argument throws
+ * {@link IllegalArgumentException}, and a closed client throws {@link IllegalStateException}.
  */
 public abstract class LockException extends RuntimeException {
     private static final long serialVersionUID = 1;

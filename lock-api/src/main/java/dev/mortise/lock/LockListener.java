@@ -1,10 +1,9 @@
 package dev.mortise.lock;
 
 /**
- * Is told what a client does: metrics, tracing and logs bind here. Called in the order of the events, one at a time per
- * client, on a thread of the client that does nothing else meanwhile; a listener that hangs delays no lock. If it does
- * not keep up, events beyond ten thousand waiting ones are dropped and their number is logged. What it throws is
- * logged.
+ * Receives a client's events, for metrics, tracing and logs. Events are delivered in order and one at a time per
+ * client, on a thread that no lock depends on, so a slow listener delays no lock. When 10,000 events are pending,
+ * further ones are dropped and their number is logged. An exception from a listener is logged.
  */
 @FunctionalInterface
 public interface LockListener {

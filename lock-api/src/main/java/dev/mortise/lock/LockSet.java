@@ -11,7 +11,7 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * Several names that are locked together: a call returns all of their leases or none. Holds no state; for any thread.
+ * Several names that are locked together: a call returns all of their leases or none. Immutable and thread-safe.
  *
  * <pre>{@code
  * locks.all(from, to).run(leases -> bank.transfer(from, leases.get(from).token(), to, leases.get(to).token()));
@@ -46,7 +46,7 @@ public final class LockSet {
         }
     }
 
-    /** The same set with another lease; see {@link DistributedLock#withLease}. */
+    /** Returns this set with another lease length; see {@link DistributedLock#withLease}. */
     public LockSet withLease(Duration lease) {
         return new LockSet(engine, names, new LeaseOptions(engine.context().requireLease(lease), options.holdAtMost()));
     }

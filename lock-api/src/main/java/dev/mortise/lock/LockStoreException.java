@@ -6,9 +6,9 @@ import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The store gave no usable answer. The message says which store, what was tried and what to do.
+ * The store gave no usable response. The message names the store, the operation and the remedy.
  *
- * <p>It never means that somebody else holds the lock: that is an empty result.
+ * <p>It never means that another caller holds the lock, which is reported as an empty result.
  */
 public final class LockStoreException extends LockException {
     private static final long serialVersionUID = 1;
@@ -18,14 +18,14 @@ public final class LockStoreException extends LockException {
     private final boolean isTransient;
 
     /**
-     * For backends. The failure counts as {@linkplain #isTransient() transient} if its outcome is unknown, or an
-     * {@link IOException} or a {@link TimeoutException} caused it. To decide that yourself, use {@link
-     * #transientFailure} or {@link #permanentFailure}.
+     * Creates a failure, for backends. It counts as {@linkplain #isTransient() transient} if its outcome is unknown, or
+     * an {@link IOException} or a {@link TimeoutException} caused it. To decide that yourself, use
+     * {@link #transientFailure} or {@link #permanentFailure}.
      *
-     * @param store the store as people know it, without secrets
-     * @param tried what was tried and what came of it, such as {@code acquire invoice-42: connection refused}
-     * @param advice what to do, such as {@code check that the server runs}
-     * @param mayHaveTakenEffect false only if the request certainly did nothing to the store and never will
+     * @param store the store's address, without secrets
+     * @param tried the operation and its result, such as {@code acquire invoice-42: connection refused}
+     * @param advice the remedy, such as {@code check that the server runs}
+     * @param mayHaveTakenEffect false only if the request certainly changed nothing in the store, and never will
      */
     public LockStoreException(
             String store, String tried, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
@@ -72,14 +72,14 @@ public final class LockStoreException extends LockException {
         return isTransient;
     }
 
-    /** The store as people know it, without secrets. */
+    /** The store's address, without secrets. */
     public String store() {
         return store;
     }
 
     /**
-     * Whether the request may have taken effect in the store, now or later. The client has then begun to undo it; see
-     * {@link LockClient}.
+     * Whether the request may have taken effect in the store, or still may. If it was an acquire, the client is already
+     * undoing it; see {@link LockClient}.
      */
     public boolean mayHaveTakenEffect() {
         return mayHaveTakenEffect;

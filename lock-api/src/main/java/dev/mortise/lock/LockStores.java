@@ -14,15 +14,15 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Several stores, of which each lock takes the weakest that is strong enough for what is at stake. For any thread.
+ * Several stores, from which each lock uses the weakest one that is strong enough for its stakes. Thread-safe.
  *
  * <pre>{@code
  * LockStores stores = LockStores.of("redis://cache:6379", "etcd://e1:2379,e2:2379,e3:2379");
  * LockClient cheap = stores.at(Stakes.LOW), sure = stores.at(Stakes.HIGH);
  * }</pre>
  *
- * <p>The choice hangs on what the stores declare and on the order in which they are given, never on which of them is up:
- * two processes that chose differently would not exclude each other. All processes must therefore name the same stores.
+ * <p>The choice depends only on the stores' declared guarantees and their order, never on which of them is available.
+ * Two processes that chose differently would not exclude each other, so all processes must list the same stores.
  */
 @CheckReturnValue
 public final class LockStores implements AutoCloseable {
@@ -34,7 +34,7 @@ public final class LockStores implements AutoCloseable {
         this.providers = providers;
     }
 
-    /** One store: its declared strength, and its client once it is wanted. Guarded by the monitor of the whole. */
+    /** One store, with its declared guarantees and, once it is chosen, its client. Guarded by the enclosing object. */
     private static final class Store {
         final String shown;
         final @Nullable StoreAddress address;
@@ -52,9 +52,9 @@ public final class LockStores implements AutoCloseable {
     }
 
     /**
-     * These stores, connected to when they are first wanted.
+     * Returns a choice among these stores. Each is connected when it is first chosen.
      *
-     * @throws IllegalArgumentException if there is none, or one cannot be read or has no module
+     * @throws IllegalArgumentException if no URI is given, or one is invalid or has no backend
      */
     public static LockStores of(String... uris) {
         Providers providers = Providers.find();
@@ -69,7 +69,7 @@ public final class LockStores implements AutoCloseable {
         return stores.requireSome();
     }
 
-    /** These clients, which are closed with this. */
+    /** Returns a choice among these clients. Closing the result closes them. */
     public static LockStores of(LockClient... clients) {
         LockStores stores = new LockStores(Providers.find());
         for (LockClient client : clients) {
@@ -94,10 +94,10 @@ public final class LockStores implements AutoCloseable {
     }
 
     /**
-     * The client of the weakest store that suffices; of two alike, the first given.
+     * Returns the client of the weakest store that is strong enough. Of equal stores, the first listed is chosen.
      *
-     * @throws StakesNotMetException if none suffices; says what each lacks, and which modules found would do
-     * @throws LockStoreException if that store cannot be used; another is not taken in its place
+     * @throws StakesNotMetException if no store is strong enough; the message says which installed backends would be
+     * @throws LockStoreException if the chosen store cannot be used; there is no fallback to another
      */
     public synchronized LockClient at(Stakes stakes) {
         return choose(stakes, false);
@@ -165,7 +165,7 @@ public final class LockStores implements AutoCloseable {
         return why.toString();
     }
 
-    /** Closes the clients, all of them, also when closing one fails; then throws what was thrown first. */
+    /** Closes every client, and then throws the first failure, if there was one. */
     @Override
     public synchronized void close() {
         closed = true;

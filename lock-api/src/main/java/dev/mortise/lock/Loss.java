@@ -4,7 +4,7 @@ import dev.mortise.lock.spi.Claim;
 import java.io.Serializable;
 import java.util.Objects;
 
-/** That a lease ended other than by release. Immutable. */
+/** Describes a lease that ended without a release. Immutable. */
 public final class Loss implements Serializable {
     private static final long serialVersionUID = 1;
 
@@ -32,7 +32,7 @@ public final class Loss implements Serializable {
 
     /** How a lease can be lost. */
     public enum Reason {
-        /** The deadline passed without a confirmed renewal; the store may still hold the claim, or have given it away. */
+        /** The deadline passed without a confirmed renewal. The store may still have the claim, or a new holder. */
         EXPIRED,
         /** The lease ended before its deadline: the store dropped the claim, or the client was closed. */
         REVOKED

@@ -60,7 +60,7 @@ final class Marks {
     }
 
     /**
-     * A refusal does not prove that somebody runs the job: the holder may be a late caller of the previous slot. So the
+     * A refusal does not prove that the job is running: the holder may be a late caller of the previous slot. So the
      * caller retries for as long as the job is due, up to one call timeout.
      */
     private Optional<Lease> acquire(String name, LeaseOptions options, Supplier<Step> steps)
@@ -86,7 +86,10 @@ final class Marks {
         }
     }
 
-    /** After a crash such a store refuses the next caller, however late it comes. That must not cost a further slot. */
+    /**
+     * After a crash, a store with quarantines refuses the next caller, however late it comes. That refusal must not
+     * skip another slot.
+     */
     private boolean isQuarantined(String name, LeaseOptions options, long waited) {
         return context.guarantees().quarantines()
                 && waited < Nanos.of(context.guarantees().freedWithin(options.lease())) + context.callTimeout()
@@ -139,7 +142,7 @@ final class Marks {
         return mark <= step.from();
     }
 
-    /** A caller whose clock was far ahead would otherwise stop the job in silence. */
+    /** Rejects a mark from a caller whose clock was far ahead, which would otherwise stop the job silently. */
     private void requirePlausible(String name, Step step, long mark) {
         if (mark - Math.max(step.to(), wallMillis()) > MOST_AHEAD) {
             throw new IllegalStateException(

@@ -10,10 +10,11 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * At most {@code n} holders at a time. Holds no state; for any thread.
+ * A limit of {@code n} holders at a time. Immutable and thread-safe.
  *
  * <p>A permit is an ordinary {@link Lease} of one of the locks {@code NAME#permit-0} to {@code NAME#permit-(n-1)}. Each
- * has its own sequence of tokens, so fence by {@link Lease#name()}. If clients disagree on {@code n}, the largest applies.
+ * has its own sequence of tokens, so fence by {@link Lease#name()}. If clients disagree on {@code n}, the largest
+ * applies.
  *
  * <p>Waiters poll, at least every 250 ms, and those of different clients are served in no particular order. Interrupts
  * and errors are those of {@link DistributedLock}.
@@ -49,7 +50,7 @@ public final class Permits {
         return name + "#permit-" + index;
     }
 
-    /** The same permits with another lease; see {@link DistributedLock#withLease}. */
+    /** Returns these permits with another lease length; see {@link DistributedLock#withLease}. */
     public Permits withLease(Duration lease) {
         return new Permits(
                 engine, queues, name, count, new LeaseOptions(context.requireLease(lease), options.holdAtMost()));

@@ -40,7 +40,7 @@ final class Revocation {
         // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
         return backend.adopt(held, Claim.of(name, context.newOwner(), lease)).map(heir -> {
             if (TicketOwners.deadline(owner).isPresent()) {
-                // A ticket that nobody had adopted: no process counts on this claim.
+                // The claim belonged to a ticket that was not adopted, so no process relies on it.
                 boolean unused = backend.release(heir.claim());
                 return Duration.ZERO;
             }

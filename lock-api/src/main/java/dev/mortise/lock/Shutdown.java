@@ -74,7 +74,7 @@ final class Shutdown {
                 all.add(releaseWhenStopped(hold, awaited));
             }
             if (!allOf(all).isDone()) {
-                // Closing the backend would end their calls, but that has to wait, perhaps for one of these very
+                // Closing the backend would end their calls, but it is deferred, and may be waiting for one of these
                 // threads.
                 ended.forEach(Waiter::abortCall);
             }

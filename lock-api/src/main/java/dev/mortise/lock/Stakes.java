@@ -2,13 +2,13 @@ package dev.mortise.lock;
 
 import dev.mortise.lock.spi.Consistency;
 
-/** What two holders at a time would cost. Decides which store is strong enough. */
+/** The cost of having two holders at once. It decides which stores are strong enough. */
 public enum Stakes {
-    /** A nuisance: work done twice, a cache filled twice. Any store will do. */
+    /** A nuisance, such as a cache that is filled twice. Any store is strong enough. */
     LOW(Consistency.BEST_EFFORT),
-    /** Costly, and noticed: duplicate mails, a report to be repaired. A quorum or a database. */
+    /** Costly but repairable, such as duplicate emails. It needs a quorum, a database or a consensus store. */
     MEDIUM(Consistency.QUORUM),
-    /** Severe: money, data, a second leader. Only a replicated log. */
+    /** Severe, such as lost money or data, or a second leader. It needs a consensus store. */
     HIGH(Consistency.CONSENSUS);
 
     private final Consistency least;

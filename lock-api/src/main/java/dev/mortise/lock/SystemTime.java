@@ -13,7 +13,7 @@ final class SystemTime implements TimeSource, AutoCloseable {
 
     SystemTime() {
         timer = new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-timer"), (task, executor) -> {
-            // After close nothing is left to be timed.
+            // Tasks that are scheduled after close are dropped.
         });
         timer.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
     }

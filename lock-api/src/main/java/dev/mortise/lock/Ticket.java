@@ -13,8 +13,8 @@ import java.time.Duration;
 import java.util.Base64;
 
 /**
- * A detached lease on its way to its heir. As text: {@code m1.} and the base64url of name, owner, the claim's token as the
- * store has it, and lease in milliseconds.
+ * Identifies a detached claim, so that another client can adopt it. Its text is {@code m1.} followed by the base64url
+ * of the name, the owner, the store's token and the lease in milliseconds.
  */
 record Ticket(String name, String owner, long token, Duration lease) {
     private static final String VERSION = "m1.";
@@ -66,7 +66,7 @@ record Ticket(String name, String owner, long token, Duration lease) {
             out.writeLong(token);
             out.writeLong(lease.toMillis());
         } catch (IOException e) {
-            throw new UncheckedIOException(e); // memory does not fail
+            throw new UncheckedIOException(e); // A byte array stream cannot fail.
         }
         return VERSION + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes.toByteArray());
     }

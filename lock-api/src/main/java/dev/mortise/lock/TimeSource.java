@@ -4,12 +4,11 @@ import java.time.Duration;
 import java.time.Instant;
 
 /**
- * The clock that a client lives by: a monotonic ticker and a timer. {@link LockClient} uses the machine's; tests use
- * {@link VirtualTime}. For any thread.
+ * A client's clock: a monotonic ticker and a timer. {@link LockClient} uses the machine's by default, and tests use
+ * {@link VirtualTime}. Implementations must be thread-safe.
  *
- * <p>A ticker that stands still while the machine sleeps, as {@link System#nanoTime()} does on some systems, is a limit
- * of every lease: after the machine wakes, the holder believes in a lease that the store has long ended. Only the token
- * checked at the resource helps there.
+ * <p>On some systems {@link System#nanoTime()} stops while the machine sleeps. After it wakes, a holder then trusts a
+ * lease that the store has long ended. Only a resource that checks the token is safe from that.
  */
 public interface TimeSource {
 

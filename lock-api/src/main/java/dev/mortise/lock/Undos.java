@@ -13,9 +13,9 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The claims that must not live, whatever the store made of them: acquires without an answer, lost leases, dropped handles,
- * late grants. Each is released until the store acknowledges, or until it must have ended by itself. A part of {@link
- * Engine}, under its mutex.
+ * Releases unwanted claims in the background: those of acquires without a response, lost or leaked leases, and late
+ * grants. Each release is retried until the store acknowledges it or the claim must have expired. Guarded by the
+ * engine's mutex.
  */
 final class Undos {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
@@ -39,7 +39,7 @@ final class Undos {
         long giveUp;
         int failures;
 
-        /** The number of the call under way, or zero: what a call answers after it was given up counts for nothing. */
+        /** The number of the call in flight, or zero. The response to a call that timed out is ignored. */
         int calling;
 
         int calls;
@@ -58,10 +58,10 @@ final class Undos {
     }
 
     /**
-     * Undoes a claim.
+     * Starts releasing a claim.
      *
-     * @param again for an acquire whose answer never came: it may still arrive at the store, after its undo, so it is
-     *     undone once more a lease later
+     * @param again whether to release it once more a lease later, because an acquire without a response may reach the
+     *     store after the first release
      */
     void add(Claim claim, long token, boolean again) {
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
@@ -78,7 +78,7 @@ final class Undos {
         int call = ++undo.calls;
         undo.calling = call;
         setTimeout(undo, call);
-        // One that waited for a thread so long that it was given up meanwhile is not sent any more.
+        // A call that timed out while it waited for a thread is not sent.
         Executor current = task -> context.workers().undos().execute(() -> {
             if (isCurrent(undo, call)) {
                 task.run();

@@ -9,12 +9,12 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A clock that tests move by hand, so that the loss of a lease can be tested without sleeping.
+ * A clock that a test advances, so that it can lose a lease without sleeping.
  *
- * <p>A client built with it runs its renewals, releases, callbacks and listeners inside {@link #advance}, in the order
- * of time, on the thread that calls it; nothing else moves the clock, with one exception: a call that has to wait, such
- * as {@link DistributedLock#tryAcquire(Duration)} on a held lock, moves the clock from event to event until its wait is
- * over. Drive one instance from one thread; let others wait with {@link DistributedLock#tryAcquireAsync}.
+ * <p>A client that uses this clock runs its renewals, releases, callbacks and listeners inside {@link #advance}, in
+ * time order and on the calling thread. A blocking call, such as {@link DistributedLock#tryAcquire(Duration)} on a held
+ * lock, also advances the clock, from event to event until its wait ends. Drive an instance from one thread, and use
+ * {@link DistributedLock#tryAcquireAsync} for concurrent waiters.
  */
 public final class VirtualTime implements TimeSource {
     private static final Instant ORIGIN = Instant.parse("2026-01-01T00:00:00Z");
@@ -23,7 +23,7 @@ public final class VirtualTime implements TimeSource {
     private long now;
     private long order;
 
-    /** A clock at an arbitrary point, with nothing scheduled. */
+    /** Creates a clock with no scheduled tasks. */
     public VirtualTime() {}
 
     private record Event(long at, long order, Runnable task) implements Comparable<Event> {
@@ -51,8 +51,9 @@ public final class VirtualTime implements TimeSource {
     }
 
     /**
-     * Moves the clock forward and runs, in order, all that becomes due on the way, also what is scheduled meanwhile.
-     * Zero runs what is due now. What a task throws ends the call, at the time of that task.
+     * Advances the clock and runs every task that becomes due, in order, including tasks that are scheduled meanwhile.
+     * Zero runs the tasks that are due now. If a task throws, the clock stops at that task's time and the exception
+     * propagates.
      *
      * @throws IllegalArgumentException if {@code by} is negative
      */
@@ -72,7 +73,7 @@ public final class VirtualTime implements TimeSource {
         }
     }
 
-    /** Runs event after event until {@code done}. */
+    /** Runs the scheduled tasks in order until {@code done} is true. */
     void advanceUntil(BooleanSupplier done) {
         while (!done.getAsBoolean()) {
             Event e = next(Long.MAX_VALUE);

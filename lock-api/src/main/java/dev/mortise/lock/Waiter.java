@@ -13,13 +13,13 @@ import org.jspecify.annotations.Nullable;
 /** One call of acquire. Guarded by the engine's mutex. */
 final class Waiter {
     enum State {
-        /** Behind others in the line of its name. */
+        /** The waiter is behind others in the queue of its name. */
         QUEUED,
-        /** Asking the store. */
+        /** The waiter's request is in flight. */
         CALLING,
-        /** First in line, between two questions, or until this client's own hold of the name ends. */
+        /** The waiter is first in the queue, and waits to retry or for this client's own hold to end. */
         PAUSING,
-        /** Has its result, or nobody wants it any more. */
+        /** The waiter has a result, or was abandoned. */
         DONE
     }
 
@@ -208,7 +208,8 @@ final class Waiter {
         boolean another = false;
         if (held != null && held.rest().isPresent()) {
             long rest = Nanos.of(held.rest().get());
-            // Counted from before the question it ends later than the last one did, counted from after its answer.
+            // Another lease has begun if the earliest possible end of this one is after the latest possible end of the
+            // previous one.
             another = !first && askedAt + rest - heldUntil > 1_000_000;
             heldUntil = now + rest;
         }

@@ -47,7 +47,7 @@ final class Waiters {
     /**
      * Acquires on the calling thread.
      *
-     * @param wait whether to wait in line; if not, the store is asked once
+     * @param wait whether to join the queue; if not, one request is sent
      */
     Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
             throws InterruptedException {
@@ -66,11 +66,11 @@ final class Waiters {
         return EngineContext.result(waiter.done());
     }
 
-    /** Acquires without a thread of the caller. A lease that comes when the future is already complete is released. */
+    /** Acquires without blocking the caller. A lease that arrives after the future is complete is released. */
     CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
         CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
         Waiter waiter = start(name, options, true, patience, context.workers().waiting());
-        // On a waiting thread, because the user's own stages run there.
+        // The future completes on a worker thread, because the user's stages run on the completing thread.
         CompletableFuture<?> unused = waiter.done()
                 .whenComplete((lease, error) -> context.workers().waiting().execute(() -> {
                     boolean taken = error != null ? given.completeExceptionally(error) : given.complete(lease);
@@ -115,7 +115,7 @@ final class Waiters {
         }
     }
 
-    /** Ends a wait that never reached the head of its line. It must not report an unavailable store as "held". */
+    /** Ends a wait that never reached the head of its queue. It must not report an unavailable store as "held". */
     private void timedOutInLine(Waiter waiter, Set<Waiter> line) {
         Throwable failure = outages.lastFailure(waiter.name());
         line.remove(waiter);
@@ -131,12 +131,12 @@ final class Waiters {
     }
 
     /**
-     * Asks the store, unless this client holds the lock itself: then nobody else can get it, and a place in a queue of the
-     * store is the only thing to be had there. Whoever may get the lock by a turn needs none: he was in line before the
-     * holder's claim was sent, so that nobody who came later is behind him in the store's queue.
+     * Sends the head's request, or parks the head while this client holds the lock. During that time a request could
+     * only gain a position in a fair store's queue. A waiter that may get a turn needs no position, because it arrived
+     * before the holder's claim was sent, and so before every claim behind that one.
      */
     private void askOrPark(Waiter head) {
-        // If the hold is found to have ended just now, that is told to whoever pauses; he would ask twice.
+        // If ownHold finds the hold expired, it wakes a pausing head, which would then send two requests.
         head.unpause();
         Hold own = holds.ownHold(head.name());
         if (own == null) {
@@ -184,7 +184,7 @@ final class Waiters {
         return claim;
     }
 
-    /** Who gets the lock next, if he waits for nothing but this client's own hold; else null. */
+    /** Returns the head of the queue if it is pausing and can take over from a release; otherwise null. */
     @Nullable
     Waiter next(String name) {
         LinkedHashSet<Waiter> line = lines.get(name);
@@ -203,12 +203,14 @@ final class Waiters {
         finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
     }
 
-    /** The store is asked for this one by whoever releases; {@link #passed} is to be told of the answer. */
+    /** Starts an attempt that another caller's release will carry. {@link #passed} must receive its result. */
     Claim isAsked(Waiter waiter) {
         return begin(waiter, Duration.ZERO);
     }
 
-    /** What came of asking for him: an attempt, or none, with what was thrown if it may be on its way. */
+    /**
+     * Handles the result of an attempt that a release carried. The attempt is null if the backend made none, or failed.
+     */
     void passed(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
         boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
         if (attempt != null || unknown) {
@@ -223,7 +225,7 @@ final class Waiters {
             undos.add(claim, 0, true);
         }
         if (waiter.state() == Waiter.State.CALLING && waiter.isLatest(claim)) {
-            // Somebody else's failure is not his: he asks himself.
+            // The failure belongs to the releasing caller, so the waiter sends its own request.
             if (waiter.isOver(context.now())) {
                 finish(waiter, Optional.empty(), null);
             } else {
@@ -237,7 +239,7 @@ final class Waiters {
         waiter.setAlarm(due, () -> {
             long now = context.now();
             if (now - due > context.callTimeout()) {
-                // This alarm is late itself: the whole process was stopped, and the call with it.
+                // The alarm itself is late, so the whole process was paused, including the call.
                 watchForHang(waiter, claim, now + 2 * context.callTimeout());
             } else {
                 hung(waiter, claim);
@@ -245,7 +247,7 @@ final class Waiters {
         });
     }
 
-    /** The backend has broken its word to come back in time. The line goes on without it. */
+    /** Fails a waiter whose backend call has not returned in time, so that the queue can move on. */
     private void hung(Waiter waiter, Claim claim) {
         waiter.interruptCall();
         undos.add(claim, 0, true);
@@ -294,7 +296,7 @@ final class Waiters {
                     grant(waiter, hold);
                     return;
                 }
-                // Too late for its deadline, for its caller, or behind a newer one: to be counted on by nobody.
+                // The grant has expired, is no longer wanted, or is older than a grant that this client holds.
                 undos.add(claim, hold.token(), false);
             }
             if (waiter.state() == Waiter.State.DONE) {
@@ -317,7 +319,7 @@ final class Waiters {
     private void retry(Waiter head, Throwable failure) {
         head.pauseUntil(outages.failed(head.name(), failure), () -> askOrPark(head));
         List<Waiter> line = new ArrayList<>(Objects.requireNonNull(lines.get(head.name())));
-        // From the back, so that none of those that give up becomes the head and sends a request.
+        // Iterates from the back, so that no waiter that is about to give up becomes the head and sends a request.
         Collections.reverse(line);
         for (Waiter waiter : line) {
             if (outages.mustGiveUp(waiter)) {
@@ -334,7 +336,7 @@ final class Waiters {
         }
     }
 
-    /** This client's own hold of the name has ended: whoever is first in line asks now. */
+    /** Makes the head of the queue retry now, because this client's own hold of the name has ended. */
     void wake(String name) {
         LinkedHashSet<Waiter> line = lines.get(name);
         if (line != null) {
@@ -373,7 +375,7 @@ final class Waiters {
         }
     }
 
-    /** Nobody waits for this any more. What its call to the store brings is undone when it comes. */
+    /** Ends a wait whose caller has left. A grant that still arrives is undone. */
     private void abandon(Waiter waiter) {
         context.lock();
         try {
@@ -417,7 +419,7 @@ final class Waiters {
         }
     }
 
-    /** Ends all waits, for good. Returns the waiters, whose threads may still be in a call to the store. */
+    /** Ends all waits permanently. Returns the waiters, whose threads may still be in a call to the store. */
     List<Waiter> close() {
         List<Waiter> all = new ArrayList<>(outsideLines);
         lines.values().forEach(all::addAll);
@@ -433,7 +435,7 @@ final class Waiters {
         return line == null ? 0 : line.size();
     }
 
-    /** What this holds on to, for tests of growth. */
+    /** Describes the sizes of the collections, for leak tests. */
     @Override
     public String toString() {
         return "lines " + lines.size() + ", others " + outsideLines.size();

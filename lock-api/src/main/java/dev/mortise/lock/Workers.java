@@ -12,24 +12,24 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The threads of one client, by kind; {@code docs/threads.md} says what may run on which. None may stand in for another:
- * a release that hangs must not hold up a renewal, and user code must hold up nothing.
+ * The threads of one client, by purpose; {@code docs/threads.md} lists them. They are separate so that a hung release
+ * cannot delay a renewal, and user code delays neither.
  */
 abstract class Workers {
 
-    /** Renewals, and nothing else. */
+    /** Runs only renewals. */
     abstract Executor renewals();
 
-    /** Releases that nobody waits for. */
+    /** Runs background releases. */
     abstract Executor undos();
 
     /** Adds threads for the releases of a closing client. */
     void widenUndos(int pending) {}
 
-    /** What may take as long as it likes: asynchronous acquires, callbacks, listeners. */
+    /** Runs tasks that may block for any time: asynchronous acquires, callbacks and listeners. */
     abstract Executor waiting();
 
-    /** The calling thread, as a place to run what it waits for. */
+    /** Returns an executor that runs its tasks on the calling thread, while that thread waits. */
     abstract Here here();
 
     abstract void close();
@@ -42,7 +42,7 @@ abstract class Workers {
         /** Runs tasks until {@code done} is complete. */
         void await(CompletableFuture<?> done) throws InterruptedException;
 
-        /** The same, not to be stopped by an interrupt, which is kept for later. */
+        /** As {@link #await}, but continues through an interrupt and restores the flag afterwards. */
         default void awaitUninterruptibly(CompletableFuture<?> done) {
             boolean interrupted = Thread.interrupted();
             try {
@@ -91,7 +91,7 @@ abstract class Workers {
             return pool;
         }
 
-        /** Virtual threads where the JDK has them (21 and later), else daemons that come and go. */
+        /** Uses virtual threads on JDK 21 and later, and otherwise a cached pool of daemon threads. */
         private static ExecutorService waitingThreads() {
             try {
                 return (ExecutorService) Executors.class
@@ -127,7 +127,7 @@ abstract class Workers {
                 try {
                     waiting.execute(task);
                 } catch (RejectedExecutionException e) {
-                    // After close: somebody may still wait for the future that this completes.
+                    // The client is closed, but a caller may still wait for the future that this task completes.
                     Threads.factory("mortise-last").newThread(task).start();
                 }
             };
@@ -142,7 +142,7 @@ abstract class Workers {
         void close() {
             renewals.shutdown();
             undos.shutdown();
-            // What waits there already, such as the news of a loss, is still delivered.
+            // Tasks that were already submitted, such as loss callbacks, still run.
             waiting.shutdown();
         }
     }
@@ -150,7 +150,7 @@ abstract class Workers {
     private static final class Mailbox implements Here {
         private final LinkedBlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
 
-        /** A task that does nothing: the loop looks again. */
+        /** An empty task, which makes {@link #await} check its future again. */
         private static void wake() {}
 
         @Override

@@ -1,6 +1,6 @@
 /**
- * Mortise: only one process, on any of your servers, works on a resource at a time, and a holder whose lease has run
- * out cannot do harm.
+ * A distributed lock: one process at a time works on a resource, and fencing tokens keep an expired holder from doing
+ * harm.
  *
  * <p>Start with {@link dev.mortise.lock.LockClient}.
  */

@@ -15,13 +15,13 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
 
-/** Certificates of an authority of the tests' own, and of another, as PEM files in a folder. Made by the JDK's keytool. */
+/** PEM certificates from two test authorities, which the JDK's keytool generates in a folder. */
 public final class Certificates {
     private static final String PASSWORD = "only-for-tests";
 
     private final Path folder;
 
-    /** Makes them all, for servers on the loopback. */
+    /** Generates the authorities, and certificates for loopback servers and for clients. */
     public Certificates(Path folder) {
         this.folder = folder;
         authority("ca");
@@ -32,17 +32,17 @@ public final class Certificates {
         signed("other-client", "other-ca");
     }
 
-    /** The certificate. */
+    /** The file with the certificate. */
     public Path pem(String name) {
         return folder.resolve(name + ".crt");
     }
 
-    /** Its private key. */
+    /** The file with the private key. */
     public Path key(String name) {
         return folder.resolve(name + ".key");
     }
 
-    /** Both in one file. */
+    /** The file with both the certificate and its private key. */
     public Path both(String name) {
         return folder.resolve(name + ".pem");
     }

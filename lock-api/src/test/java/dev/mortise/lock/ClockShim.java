@@ -17,7 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
-/** Steps the wall clock of a server of a test's own, while it runs: a few lines of C, to be preloaded into it. */
+/** Steps the wall clock of a running test server, through a small C library that is preloaded into it. */
 public final class ClockShim implements AutoCloseable {
     private final Path folder;
     private final Path shim;
@@ -28,10 +28,10 @@ public final class ClockShim implements AutoCloseable {
         this.shim = shim;
     }
 
-    /** Empty where there is no C compiler: then a test does what a step would do, as an administrator could. */
+    /** Returns empty if there is no C compiler. Tests then imitate the effect of a clock step. */
     public static Optional<ClockShim> compiled() {
         try {
-            // Not one of JUnit's: a server that runs as somebody else must be able to enter.
+            // A JUnit temporary folder would not be readable for a server that runs as another user.
             Path folder = Files.createTempDirectory("mcs");
             Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
             Path source = folder.resolve("clockshim.c");
@@ -76,18 +76,18 @@ public final class ClockShim implements AutoCloseable {
             }
         }
 
-        /** What to start the server with. */
+        /** The environment variables with which to start the server. */
         public Map<String, String> environment() {
             return Map.of("LD_PRELOAD", shim.toString(), "CLOCKSHIM_FILE", file.toString());
         }
 
-        /** So far from the right time from now on; forward if it is positive. */
+        /** Sets the clock's offset from the real time; a positive one is in the future. */
         public void set(Duration ahead) {
             offsets.putLong(0, ahead.toNanos());
         }
     }
 
-    /** A right one, at first. */
+    /** Returns a new clock with no offset. */
     public Clock clock() {
         try {
             return new Clock(folder.resolve("offsets" + files++));
@@ -96,7 +96,7 @@ public final class ClockShim implements AutoCloseable {
         }
     }
 
-    /** After the servers have ended. */
+    /** Deletes the files. The servers must have stopped. */
     @Override
     public void close() {
         try {

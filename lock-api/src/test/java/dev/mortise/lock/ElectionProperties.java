@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 
 /** Elections under partitions, resignations and leaders that end their own terms. */
 class ElectionProperties extends VirtualTimeProperty {
-    /** A lease to expire, the pause between terms, and the waiter's back-off. */
+    /** The time for a lease to expire, plus the pause between terms and the waiter's back-off. */
     private static final long RECOVERY = LEASE_MILLIS + 2000 + 1000;
 
     private enum Variant {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The rules of the engine, one by one, in virtual time, with a store whose answers come late, wrong or never. */
+/** Tests each rule of the engine in virtual time, against a store whose responses come late, wrong or never. */
 class EngineTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
     private static final Duration CALL_TIMEOUT = SimulatedClient.CALL_TIMEOUT;
@@ -79,7 +79,7 @@ class EngineTest {
         world.advance(Duration.ofMillis(millis));
     }
 
-    /** Releases without waiting for the store's word. */
+    /** Releases without waiting for the store's response. */
     private void letGo(Lease lease) {
         CompletableFuture<Boolean> unused =
                 a.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
@@ -93,7 +93,7 @@ class EngineTest {
         return client.events.stream().map(LockEvent::kind).toList();
     }
 
-    // ------------------------------------------------------------------------------------------------------ deadline
+    // Deadlines
 
     /** The deadline counts from before the request was sent, and is shortened by a hundredth and two milliseconds. */
     @Test
@@ -122,7 +122,7 @@ class EngineTest {
         assertThat(second.isHeld()).isTrue();
     }
 
-    /** From the deadline on the answer is no, on the dot, although no timer has run and the process was stopped. */
+    /** {@code isHeld} is false exactly from the deadline on, even in a paused process in which no timer has run. */
     @Test
     void isHeldIsNeverLate() {
         Lease lease = acquire(a);
@@ -137,9 +137,8 @@ class EngineTest {
         assertThatThrownBy(lease::ensureHeld).isInstanceOf(LeaseLostException.class);
     }
 
-    // ------------------------------------------------------------------------------------------------------- renewal
+    // Renewal
 
-    /** Renewal comes at a third of the lease, and keeps the lease as long as it is answered. */
     @Test
     void renewedAtAThird() {
         Lease lease = acquire(a);
@@ -152,7 +151,7 @@ class EngineTest {
         assertThat(a.renewCalls).isBetween(590, 650);
     }
 
-    /** A thousand leases are renewed by one call a tick; leases acquired over time by at most ten calls a third. */
+    /** A thousand leases that were acquired over time need at most ten renewal calls per third of a lease. */
     @Test
     void renewalsAreBatched() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
@@ -167,7 +166,7 @@ class EngineTest {
         assertThat(leases).allMatch(lease -> lease.join().orElseThrow().isHeld());
     }
 
-    /** One renewal without an answer neither ends nor lengthens the lease: it is asked for again, soon. */
+    /** A failed renewal neither ends nor extends the lease, and is retried soon. */
     @Test
     void unansweredRenewalIsRepeated() {
         Lease lease = acquire(a);
@@ -182,7 +181,7 @@ class EngineTest {
         assertThat(lease.isHeld()).isTrue();
     }
 
-    /** What a partial answer leaves out is unknown, not lost, and does not hold up the others. */
+    /** A grant that a response omits is unknown, not lost, and does not delay the others. */
     @Test
     void partialAnswer() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
@@ -221,13 +220,13 @@ class EngineTest {
         }
     }
 
-    /** An answer after the loss changes nothing, and what it may have lengthened in the store is released. */
+    /** A confirmation after the loss changes nothing, and the claim that it extended is released. */
     @Test
     void lateRenewalDoesNotRevive() {
         Lease lease = acquire(a);
         advance(997);
         assertThat(a.renewCalls).isEqualTo(1);
-        a.stop(Duration.ofMillis(2_500)); // with the answer on its way: it is read first when the process goes on
+        a.stop(Duration.ofMillis(2_500)); // The response is in flight, and is read first when the process resumes.
         advance(2_505);
         assertThat(holdOf(lease).state()).isEqualTo(Hold.State.LOST);
         assertThat(lease.isHeld()).isFalse();
@@ -236,7 +235,7 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** The store's word that the claim is gone ends the lease at once, as REVOKED. */
+    /** A renewal that finds the claim gone ends the lease at once, as REVOKED. */
     @Test
     void revokedAtOnce() {
         Lease lease = acquire(a);
@@ -264,7 +263,7 @@ class EngineTest {
         assertThat(second.join().orElseThrow().isHeld()).isTrue();
     }
 
-    /** A grant that is answered behind a later one of the same client has ended, and takes nothing from the later. */
+    /** A grant that arrives after a later grant of the same client has ended, and must not affect the later one. */
     @Test
     void outdatedGrant() {
         a.fates.add(Fate.REPLY_SLOW);
@@ -380,9 +379,9 @@ class EngineTest {
         assertThat(future.join().orElseThrow().isHeld()).isTrue();
     }
 
-    // ----------------------------------------------------------------------------------------------------------- undo
+    // Undo
 
-    /** An acquire whose answer never came is undone, so that others wait for no lease of nobody. */
+    /** An acquire without a response is undone, so that others do not wait for a claim that has no holder. */
     @Test
     void unknownAcquireIsUndone() {
         a.fates.add(Fate.REPLY_LOST);
@@ -393,7 +392,7 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** One that arrives even after its undo is undone once more, a lease later. */
+    /** An acquire that reaches the store after its undo is undone again, a lease later. */
     @Test
     void requestThatArrivesAfterItsUndo() {
         a.fates.add(Fate.REQUEST_LATE);
@@ -407,7 +406,6 @@ class EngineTest {
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
     }
 
-    /** Undoing goes on while the store does not answer, until it does. */
     @Test
     void undoIsRepeated() {
         a.fates.addAll(List.of(Fate.REPLY_LOST, Fate.REQUEST_LOST, Fate.REFUSED, Fate.HUNG, Fate.NONSENSE, Fate.BUG));
@@ -420,7 +418,7 @@ class EngineTest {
         assertThat(kinds(a)).contains(LockEvent.Kind.UNRELEASED);
     }
 
-    /** A store that never answers is not asked for ever: once the claim must have ended by itself, it is let go. */
+    /** The client stops retrying an undo once the claim must have expired. */
     @Test
     void undoEnds() {
         Lease lease = acquire(a);
@@ -433,7 +431,7 @@ class EngineTest {
         assertThat(logged).anyMatch(record -> record.getMessage().contains("did not acknowledge the release"));
     }
 
-    /** A release that fails says so, ends the lease all the same, and goes on by itself. */
+    /** A failed release throws, ends the lease anyway, and is retried in the background. */
     @Test
     void failedReleaseGoesOn() {
         Lease lease = acquire(a);
@@ -447,7 +445,6 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** close() never throws. */
     @Test
     void closeNeverThrows() {
         for (Fate fate : List.of(Fate.REQUEST_LOST, Fate.REFUSED, Fate.BUG, Fate.NONSENSE, Fate.REPLY_LOST)) {
@@ -460,7 +457,7 @@ class EngineTest {
         }
     }
 
-    /** Release is told the truth: a lease that the store had ended before counts as lost. */
+    /** A release that finds the claim gone reports the lease as lost. */
     @Test
     void releaseOfARevokedLease() {
         Lease lease = acquire(a);
@@ -469,9 +466,9 @@ class EngineTest {
         assertThat(lease.loss()).isPresent();
     }
 
-    // -------------------------------------------------------------------------------------------------------- waiting
+    // Waiting
 
-    /** A thousand waiters of one name cost the store one, and are served in the order in which they came. */
+    /** A thousand waiters for one name send as many requests as a single one, and are served in order. */
     @Test
     void aThousandWaitersAreOne() {
         Lease held = acquire(b);
@@ -494,7 +491,7 @@ class EngineTest {
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
     }
 
-    /** While this client holds the lock itself, its waiters do not ask a store that has no queue. */
+    /** While this client holds the lock, its waiters send no requests to a store without a queue. */
     @Test
     void ownHoldIsNotAskedFor() {
         Lease held = acquire(a);
@@ -511,11 +508,11 @@ class EngineTest {
         assertThat(next.join()).as("right after the release").isPresent();
     }
 
-    /** A waiter comes back no later than the end of the holder's lease, however long its pauses have grown. */
+    /** A waiter retries by the end of the holder's lease, however long its back-off has grown. */
     @Test
     void neverPastAKnownExpiry() {
         acquire(b);
-        b.stop(Duration.ofDays(1)); // and is never heard of again
+        b.stop(Duration.ofDays(1)); // The holder never resumes.
         CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
         advance(2_990);
         assertThat(next).isNotDone();
@@ -523,7 +520,7 @@ class EngineTest {
         assertThat(next.join()).isPresent();
     }
 
-    /** Pauses grow while one lease is in the way, and begin anew with another one: a lock that goes round is free soon. */
+    /** The back-off grows while one lease blocks the waiter, and resets when the lock changes hands. */
     @Test
     void anotherLeaseShortensThePauses() {
         Duration minute = Duration.ofMinutes(1);
@@ -547,7 +544,7 @@ class EngineTest {
         assertThat(next.join()).isPresent();
     }
 
-    /** A wait ends when its patience does, with one last question at the end. */
+    /** A waiter sends one last request when its patience ends. */
     @Test
     void lastQuestionAtTheEnd() {
         Lease held = acquire(b);
@@ -557,7 +554,8 @@ class EngineTest {
         holdOf(held)
                 .finish(
                         Hold.State.RELEASED,
-                        new Alarms(world, target -> {})); // not told to anybody: only a question can find out
+                        // The waiter is not notified, so only a request can find the lock free.
+                        new Alarms(world, target -> {}));
         store.release(holdOf(held).claim());
         advance(1);
         assertThat(wait).as("asks").isNotDone();
@@ -570,7 +568,7 @@ class EngineTest {
         assertThat(vain.join()).isEmpty();
     }
 
-    /** A cancelled, timed out or completed future ends its wait; a lease that comes all the same is released. */
+    /** Cancelling or completing the future ends its wait, and a lease that still arrives is released. */
     @Test
     void futureCompletedByItsUser() {
         a.fates.add(Fate.REPLY_SLOW);
@@ -592,7 +590,7 @@ class EngineTest {
         assertThat(second.join()).as("the next in line").isPresent();
     }
 
-    /** An acquire that never comes back fails in time, is undone, and does not block those behind it. */
+    /** An acquire that never returns fails in time, is undone, and does not block the waiters behind it. */
     @Test
     void hungAcquire() {
         a.fates.add(Fate.HUNG);
@@ -606,7 +604,7 @@ class EngineTest {
         assertThat(next.join()).isPresent();
     }
 
-    /** A process that was stopped during a call does not mistake its own absence for the store's. */
+    /** A process that was paused during a call does not report a timeout of the store. */
     @Test
     void stoppedDuringAnAcquire() {
         a.fates.add(Fate.REPLY_VERY_LATE);
@@ -617,7 +615,7 @@ class EngineTest {
         assertThat(wait.join()).as("an answer, and not a failure").isEmpty();
     }
 
-    /** A store failure is one waiter's: the next asks for itself. */
+    /** A permanent failure affects only one waiter; the next one sends its own request. */
     @Test
     void failureIsNotShared() {
         a.fates.add(Fate.REFUSED);
@@ -628,7 +626,7 @@ class EngineTest {
         assertThat(second.join()).isPresent();
     }
 
-    /** A grant for another claim, an answer from the future and no answer at all are failures, and are undone. */
+    /** A grant for another claim is a failure, and the acquire is undone. */
     @Test
     void nonsenseIsAFailure() {
         a.fates.add(Fate.NONSENSE);
@@ -641,10 +639,9 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    // ------------------------------------------------------------------------------------------------------- passing
-    // on
+    // Release combined with the next waiter's acquire
 
-    /** Where the store can, a release asks for the next in line: the lock moves on in one call. */
+    /** If the store supports it, a release also acquires for the next waiter, so the hand-off takes one call. */
     @Test
     void passedOnInOneCall() {
         Lease held = acquire(a);
@@ -672,7 +669,7 @@ class EngineTest {
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
     }
 
-    /** A store that cannot is asked once more, by the next in line. */
+    /** If the store cannot combine the two, the next waiter sends its own acquire. */
     @Test
     void notPassedOn() {
         Lease held = acquire(b);
@@ -687,7 +684,7 @@ class EngineTest {
         assertThat(kinds(b)).containsExactly(LockEvent.Kind.RELEASED, LockEvent.Kind.ATTEMPT, LockEvent.Kind.ACQUIRED);
     }
 
-    /** Whatever becomes of the call that does both, the next in line gets the lock, and nothing else stays in the store. */
+    /** Whatever fault hits the combined call, a waiter gets the lock, and no other claim stays in the store. */
     @Test
     void passedOnWithoutAnAnswer() {
         for (Fate fate : Fate.values()) {
@@ -704,7 +701,7 @@ class EngineTest {
             client.fates.add(fate);
             CompletableFuture<Boolean> unused = client.engine.release(holdOf(held), soon);
             time.advance(LEASE.multipliedBy(3));
-            // A call that does not come back within its time at all fails for whom it was, as an acquire does.
+            // A combined call that does not return in time fails the waiter that it was made for, as an acquire would.
             boolean endless = fate == Fate.HUNG || fate == Fate.REPLY_VERY_LATE;
             if (endless) {
                 assertThat(next).as(fate.name()).isCompletedExceptionally();
@@ -720,7 +717,7 @@ class EngineTest {
         }
     }
 
-    /** Who gives up while the release asks for him gets nothing, and what comes for him is given back. */
+    /** If the waiter cancels while the combined call is in flight, its grant is released. */
     @Test
     void passedOnToOneWhoIsGone() {
         Lease held = acquire(a);
@@ -738,7 +735,7 @@ class EngineTest {
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
     }
 
-    /** Found held by somebody else, it is waited for like everything that is held. */
+    /** If the combined call finds another holder, the waiter keeps waiting. */
     @Test
     void passedOnTooLate() {
         Lease held = acquire(a);
@@ -756,9 +753,9 @@ class EngineTest {
         assertThat(next.join()).isPresent();
     }
 
-    // ------------------------------------------------------------------------------------------------------- the ends
+    // Limited holds and leaked leases
 
-    /** A lease with a chosen end is lost at that end, and released then. */
+    /** A limited hold is lost at its limit, and then released. */
     @Test
     void chosenEnd() {
         Lease bounded = take(a, new LeaseOptions(LEASE, Duration.ofMillis(8_500).toNanos()));
@@ -770,7 +767,7 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** However short it may be held, it is acquired, and lost then. */
+    /** Even a hold of one millisecond is granted, and then lost. */
     @Test
     void shortestHold() {
         Lease bounded = take(a, new LeaseOptions(LEASE, 1_000_000));
@@ -781,7 +778,6 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** Without renewal the store is not asked again, and the lease ends by itself. */
     @Test
     void withoutRenewal() {
         Lease once = take(a, new LeaseOptions(LEASE, LEASE.toNanos()));
@@ -793,7 +789,7 @@ class EngineTest {
         assertThat(a.renewCalls).isZero();
     }
 
-    /** A dropped handle is no longer renewed, is told of once with the place of its acquire, and is released. */
+    /** A leaked lease is released instead of renewed, with one warning that shows where it was acquired. */
     @Test
     void droppedHandle() throws InterruptedException {
         acquire(a);
@@ -808,7 +804,7 @@ class EngineTest {
         assertThat(kinds(a)).contains(LockEvent.Kind.LEAKED);
     }
 
-    /** Whoever waits for the loss of a lease uses it, even without a reference to it. */
+    /** A lease with a loss callback is in use, even if the application keeps no reference to it. */
     @Test
     void handleWithACallbackIsNotDropped() throws InterruptedException {
         List<Loss> losses = new ArrayList<>();
@@ -832,7 +828,7 @@ class EngineTest {
         System.gc();
     }
 
-    // ------------------------------------------------------------------------------------------------------ hand-over
+    // Hand-over
 
     private String detach(Lease lease) {
         return lease.detach();
@@ -865,7 +861,7 @@ class EngineTest {
         assertThat(waiter.join()).isPresent();
     }
 
-    /** Nobody renews a detached lease, and closing its former client does not release it. */
+    /** A detached lease is not renewed, and closing its former client does not release it. */
     @Test
     void detachedLeaseIsLeftAlone() {
         String ticket = detach(acquire(a));
@@ -879,7 +875,7 @@ class EngineTest {
         assertThat(adopt(b, ticket)).as("after its lease").isEmpty();
     }
 
-    /** After a lost answer the same heir asks again, and gets the lock that it may have had already. */
+    /** After a lost response the same heir retries, and gets the grant that the first request created. */
     @Test
     void adoptAgainAfterALostReply() {
         String ticket = detach(acquire(a));
@@ -892,7 +888,7 @@ class EngineTest {
         assertThat(b.engine.contents()).startsWith("holds 1, lines 0, others 0, undos 0, heirs 0");
     }
 
-    /** A hand-over that the store did not confirm does not happen: the lease goes on. */
+    /** If the store does not confirm the renewal before a detach, the lease continues. */
     @Test
     void unconfirmedDetach() {
         Lease held = acquire(a);
@@ -902,7 +898,7 @@ class EngineTest {
         assertThat(held.isHeld()).isTrue();
     }
 
-    /** A renewal that hangs while somebody wants to detach ends in a loss, not in a hang. */
+    /** A detach that waits for a hung renewal ends with the loss of the lease. */
     @Test
     void detachWhileARenewalHangs() {
         Lease held = acquire(a);
@@ -911,9 +907,9 @@ class EngineTest {
         assertThatThrownBy(() -> detach(held)).isInstanceOf(LeaseLostException.class);
     }
 
-    // ---------------------------------------------------------------------------------------------------------- close
+    // Close
 
-    /** Closing releases what is held, ends waits, and leaves nothing; whatever comes later is refused. */
+    /** Closing releases the held locks, ends the waits, and rejects later calls. */
     @Test
     void close() {
         Lease held = acquire(a);
@@ -966,7 +962,7 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** Nothing grows: a thousand names later the engine holds on to nothing. */
+    /** After a thousand names were used, the engine's collections are empty. */
     @Test
     void nothingGrows() {
         for (int i = 0; i < 1000; i++) {
@@ -982,9 +978,9 @@ class EngineTest {
         assertThat(b.engine.contents()).isEqualTo(EMPTY);
     }
 
-    // --------------------------------------------------------------------------------------------------------- events
+    // Events
 
-    /** Listeners hear of it in order, with name, token and times. */
+    /** Listeners receive the events in order, with name, token and times. */
     @Test
     void events() {
         Lease lease = acquire(a);

@@ -17,11 +17,17 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 
-/** What clients were granted, written down to the backend's advantage, and judged at the end. For any thread. */
+/**
+ * Records the grants that clients receive, and checks them at the end. Each hold is recorded as briefly as it certainly
+ * lasted, so an overlap is never a measuring error. Thread-safe.
+ */
 public final class Holds {
     private static final AtomicLong OWNERS = new AtomicLong();
 
-    /** One grant: when it was asked for and given, and until when its holder counted on it; all by System.nanoTime. */
+    /**
+     * One grant: when it was requested and received, and until when its holder relied on it. Times are from
+     * System.nanoTime.
+     */
     public static final class Hold {
         public final Claim claim;
         public final long asked;
@@ -47,7 +53,7 @@ public final class Holds {
 
     private final List<Hold> holds = new ArrayList<>();
 
-    /** As the client counts: 1 % for clocks of different speed, and 2 ms for their grain. */
+    /** The deadline as the engine computes it, with a margin of 1 % for clock drift and 2 ms for resolution. */
     public static long deadline(Grant grant) {
         long lease = grant.lease().toNanos();
         return grant.since() + lease - lease / 100 - 2_000_000;
@@ -72,7 +78,7 @@ public final class Holds {
         return attempt.grant().filter(g -> deadline(g) - given > 0).map(g -> add(new Hold(g, asked, given)));
     }
 
-    /** Takes a lock that is free, or becomes so, as the engine does: what has no answer is undone, and tried again. */
+    /** Acquires a lock within a minute. Like the engine, it undoes and retries an acquire that fails. */
     public Hold sure(LockBackend client, String name, Duration lease) throws InterruptedException {
         long end = System.nanoTime() + Duration.ofSeconds(60).toNanos();
         while (true) {
@@ -92,7 +98,7 @@ public final class Holds {
             try {
                 client.release(claim);
             } catch (LockStoreException e) {
-                // It ends by itself.
+                // The claim expires anyway.
             }
             Thread.sleep(10);
         }
@@ -103,7 +109,7 @@ public final class Holds {
         return hold;
     }
 
-    /** Whether it is still held. */
+    /** Renews the hold, and returns whether it is still live. */
     public boolean renew(LockBackend client, Hold hold) {
         Renewal renewal = client.renew(List.of(hold.grant));
         synchronized (this) {
@@ -131,14 +137,14 @@ public final class Holds {
         return holds.size();
     }
 
-    /** So many were asked for after this moment, and granted. */
+    /** The number of grants that were requested after this time. */
     public synchronized long since(long moment) {
         return holds.stream().filter(hold -> hold.asked - moment > 0).count();
     }
 
     /**
-     * No two grants with one token; every acquisition that began after a grant has a larger one; and, unless a clock was
-     * stepped, no overlap, and tokens in the order of holding.
+     * Checks that tokens are unique, and that an acquire that began after a grant has a larger token. Unless a clock
+     * was stepped, also checks that holds do not overlap and that tokens follow the order of holding.
      */
     public synchronized void judge(boolean clocksStepped) {
         holds.stream()

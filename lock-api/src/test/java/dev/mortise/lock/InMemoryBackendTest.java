@@ -27,7 +27,7 @@ import net.jqwik.api.lifecycle.BeforeTry;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The contract of {@link dev.mortise.lock.spi.LockBackend}, sentence by sentence, for the backend in memory. */
+/** Tests each statement of the {@link dev.mortise.lock.spi.LockBackend} contract on the in-memory backend. */
 class InMemoryBackendTest {
     private static final Duration LEASE = Duration.ofSeconds(10);
     private static final Duration NANO = Duration.ofNanos(1);
@@ -55,7 +55,7 @@ class InMemoryBackendTest {
         return store.holder(name).isPresent();
     }
 
-    // acquire
+    // Acquire
 
     @Test
     void aFreeNameIsGrantedToItsClaimForTheLeaseAskedForFromNow() {
@@ -77,7 +77,6 @@ class InMemoryBackendTest {
         assertThat(attempt.rest()).contains(Duration.ofSeconds(6));
     }
 
-    /** It polls: whatever the patience, it answers at once. */
     @Test
     void aHeldNameIsAnsweredAtOnceWhateverThePatience() {
         Grant unused = grant(claim("a"));
@@ -87,7 +86,6 @@ class InMemoryBackendTest {
         assertThat(time.nanoTime()).isEqualTo(before);
     }
 
-    /** Held means that nothing of this owner is left, queued or live. */
     @Test
     void aRefusedClaimLeavesNothingBehind() {
         Grant first = grant(claim("a"));
@@ -144,7 +142,7 @@ class InMemoryBackendTest {
         }
     }
 
-    // ends by itself
+    // Expiry
 
     @Test
     void aClaimEndsAtTheEndOfItsLeaseToTheNanosecond() {
@@ -165,7 +163,7 @@ class InMemoryBackendTest {
         assertThat(held("n")).isTrue();
     }
 
-    // renew
+    // Renewal
 
     @Test
     void aRenewalIsLiveForTheFullLeaseFromThenWithTheSameToken() {
@@ -211,7 +209,7 @@ class InMemoryBackendTest {
         assertThat(store.holder("n").orElseThrow().rest()).isEqualTo(Duration.ofSeconds(6));
     }
 
-    /** Each by itself: what has ended does not keep the others from being renewed. */
+    /** An ended grant does not keep the others in the batch from being renewed. */
     @Test
     void manyAreRenewedEachByItself() {
         Grant one = grant(Claim.of("one", "a", LEASE));
@@ -224,7 +222,7 @@ class InMemoryBackendTest {
         assertThat(store.renew(List.of()).live()).isEmpty();
     }
 
-    // release
+    // Release
 
     @Test
     void aReleaseEndsTheClaimAndIsIdempotent() {
@@ -252,7 +250,7 @@ class InMemoryBackendTest {
         assertThat(store.release(Claim.of("never", "a", LEASE))).isFalse();
     }
 
-    // adopt
+    // Adoption
 
     @Test
     void theHeirTakesThePlaceForItsOwnLeaseWithALargerToken() {
@@ -337,7 +335,7 @@ class InMemoryBackendTest {
         assertThat(store.adopt(held, claim("h"))).isEmpty();
     }
 
-    // evict, holder, close
+    // Eviction, holders and close
 
     @Test
     void anEvictedClaimHasEnded() {
@@ -402,8 +400,8 @@ class InMemoryBackendTest {
     }
 
     /**
-     * Through any sequence of calls: at most one claim of a name is counted on at a time; a token is of one owner; a new
-     * one is larger than all before; and who is told to be live is the holder.
+     * In any sequence of calls, a name has at most one live claim, each token belongs to one owner, new tokens are
+     * larger than all earlier ones, and only the holder's renewal succeeds.
      */
     @Property(tries = 300)
     void noTwoOwnersCountOnANameAndTokensOnlyGrow(@ForAll Random random) {
@@ -479,7 +477,6 @@ class InMemoryBackendTest {
         return grant != null && time.nanoTime() - grant.since() < grant.lease().toNanos();
     }
 
-    /** Any method, any thread, at any time. */
     @Test
     void threadsExcludeEachOtherAndGetTokensOfTheirOwn() throws Exception {
         int threads = 8;

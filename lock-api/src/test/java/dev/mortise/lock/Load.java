@@ -18,8 +18,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Clients that take, renew and release locks of a few names, as the engine does it, while a test breaks the store: what has
- * no answer is undone until that is acknowledged, and counted on until its deadline. For the test's thread.
+ * Threads that acquire, renew and release a few locks while a test injects faults into the store. Like the engine, they
+ * undo calls that get no response, and rely on a lease until its deadline. Only the test's thread may call this class.
  */
 public final class Load implements AutoCloseable {
     private final Holds holds;
@@ -38,26 +38,25 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    /** Whether the store is known to end leases early in what is done to it. */
+    /** Whether the injected fault is expected to end leases early. */
     private final boolean earlyEnds;
 
     private final AtomicLong early = new AtomicLong();
     private volatile boolean over;
 
     /**
-     * Starts it.
+     * Starts two threads for each client.
      *
-     * @param clients each with two threads
-     * @param callTimeout theirs
+     * @param callTimeout the clients' call timeout
      */
     public Load(Holds holds, List<LockBackend> clients, List<String> names, Duration lease, Duration callTimeout) {
         this(holds, clients, names, lease, callTimeout, false);
     }
 
     /**
-     * The same.
+     * Starts two threads for each client.
      *
-     * @param earlyEnds whether leases that end before their time are counted only, and not wrong
+     * @param earlyEnds whether a lease that ends before its deadline is only counted, instead of failing the test
      */
     public Load(
             Holds holds,
@@ -137,7 +136,7 @@ public final class Load implements AutoCloseable {
     }
 
     private void hold(LockBackend client, Hold hold, SplittableRandom random) throws InterruptedException {
-        // Most are short; some live as long as their renewals get through, up to two leases.
+        // Most holds are short; one in six lasts up to two leases, if its renewals succeed.
         long end = hold.given + random.nextLong(random.nextInt(6) == 0 ? 2 * lease.toNanos() : lease.toNanos() / 10);
         while (!over && System.nanoTime() - Math.min(end, hold.until) < 0) {
             TimeUnit.MILLISECONDS.sleep(Math.min(lease.toMillis() / 6, 10 + random.nextInt(100)));
@@ -146,14 +145,14 @@ public final class Load implements AutoCloseable {
                 begun(Duration.ZERO);
                 boolean live = holds.renew(client, hold);
                 if (!live && hold.until - deadline < 0) {
-                    // Told that it has ended, before it could have: somebody ended it who may not.
+                    // The store reported the claim as ended before its deadline.
                     early.incrementAndGet();
                     if (!earlyEnds) {
                         wrong.add(new AssertionError("ended before its time: " + hold + ", deadline " + deadline));
                     }
                 }
             } catch (LockStoreException e) {
-                // Unknown: asked again, until the deadline.
+                // The outcome is unknown, so the loop retries until the deadline.
             } finally {
                 ended();
             }
@@ -167,7 +166,7 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    /** Until it is acknowledged, or must have ended. */
+    /** Retries the release until the store acknowledges it, or the claim must have expired. */
     private void undo(LockBackend client, Claim claim) throws InterruptedException {
         long end = System.nanoTime() + 2 * lease.toNanos();
         while (System.nanoTime() - end < 0) {
@@ -183,7 +182,7 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    /** From here to {@link #ended} this thread is in a call that must end by itself. */
+    /** Starts timing a call, which must return within its limit; {@link #ended} stops the timer. */
     private void begun(Duration patience) {
         calls.put(Thread.currentThread(), new Call(Stopwatch.start(), callTimeout.plus(patience)));
     }
@@ -200,14 +199,14 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    /** Every client is granted something that it asks for after now. */
+    /** Waits until every client has been granted a lock that it requested after this call. */
     public void awaitService(Duration within) {
         awaitService(within, 0, grants.size());
     }
 
-    /** The same for these clients, from the first of them to before the last. */
+    /** Waits likewise for the clients from index {@code from}, inclusive, to {@code to}, exclusive. */
     public void awaitService(Duration within, int from, int to) {
-        // Each of its threads may have one under way.
+        // Each of a client's two threads may have an acquire in flight already.
         List<Long> enough = grants.stream().map(count -> count.get() + 3).toList();
         await().atMost(within).untilAsserted(() -> {
             requireSound();
@@ -222,12 +221,12 @@ public final class Load implements AutoCloseable {
         return early.get();
     }
 
-    /** So many has it had until now. */
+    /** The number of grants that this client has received. */
     public long grants(int client) {
         return grants.get(client).get();
     }
 
-    /** Ends it, and tells what was wrong, which the holds do not show. */
+    /** Stops the threads, and throws if a call hung, a lease ended early or a thread failed. */
     @Override
     public void close() {
         over = true;

@@ -17,7 +17,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What a client may be told, and what it refuses to be told. */
+/** Tests which client options are accepted and which are rejected. */
 class LockClientOptionsTest {
     private static final Duration EVER = Duration.ofSeconds(Long.MAX_VALUE, 999_999_999);
     private static final Duration NEVER = Duration.ofSeconds(Long.MIN_VALUE);
@@ -58,7 +58,7 @@ class LockClientOptionsTest {
         assertThat(TestProviders.OPENED).as("opened stores").allMatch(TestProviders.Store::closed);
     }
 
-    // defaults and options
+    // Defaults and options
 
     @Test
     void unlessToldTheLeaseIsThirtySecondsAndTheCallTimeoutThree() {
@@ -150,7 +150,7 @@ class LockClientOptionsTest {
         }
     }
 
-    // durations
+    // Durations
 
     @ParameterizedTest
     @ValueSource(strings = {"", "30", "-1s", "1,5s", "forever", "999999999999999999d"})
@@ -175,7 +175,7 @@ class LockClientOptionsTest {
         }
     }
 
-    /** A lease too short for a renewal to be tried again; the option to change is named. */
+    /** Such a lease leaves no time to retry a renewal. The message names the option to change. */
     @Test
     void aLeaseBelowFourCallTimeoutsIsRefused() {
         assertRefused(
@@ -194,7 +194,7 @@ class LockClientOptionsTest {
         }
     }
 
-    /** However long: a refusal that names the option, not an arithmetic error. */
+    /** The error names the option, and is not an arithmetic overflow. */
     @Test
     void anEnormousLeaseOrCallTimeoutIsRefused() {
         assertRefused("quorum://h?lease=999999999999999999s", Map.of(), "lease", "is longer than quorum://h allows");
@@ -234,7 +234,6 @@ class LockClientOptionsTest {
         }
     }
 
-    /** For ever is a patience and a longest hold like any other. */
     @Test
     void enormousPatienceAndHoldsAreTaken() throws InterruptedException {
         try (LockClient client = builder().build()) {
@@ -254,7 +253,6 @@ class LockClientOptionsTest {
         }
     }
 
-    /** The store's shortest lease and its unit: raised and rounded up, never down. */
     @Test
     void aLeaseIsRaisedAndRoundedUpToWhatTheStoreKnows() {
         try (LockClient client = builder()
@@ -275,7 +273,7 @@ class LockClientOptionsTest {
         }
     }
 
-    // label
+    // Labels
 
     @ParameterizedTest
     @ValueSource(strings = {"a", "host:1", "a/b", "!\"#$%&'()*+,-./:;<=>?@[]^_`{|}"})
@@ -320,7 +318,7 @@ class LockClientOptionsTest {
         }
     }
 
-    // names
+    // Names
 
     static List<String> goodNames() {
         return List.of(
@@ -377,7 +375,7 @@ class LockClientOptionsTest {
         }
     }
 
-    /** Case and the form of an accent make another lock. */
+    /** Names that differ in letter case or Unicode normalization are different locks. */
     @Test
     void namesAreToldApartToTheLastBit() throws InterruptedException {
         List<String> names = List.of("lock", "Lock", "LOCK", "lock ", "é", "e\u0301", "É", "ß", "ss", "a", "a\u0000");

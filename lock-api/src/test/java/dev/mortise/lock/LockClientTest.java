@@ -31,21 +31,23 @@ import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** The client with real threads and the machine's clock. What only counts instants is in {@link EngineTest}. */
+/** Tests the client with real threads and the machine's clock. Exact timing is tested in {@link EngineTest}. */
 @Timeout(120)
 class LockClientTest {
     private static final Duration LONG = Duration.ofSeconds(60);
     private static final Duration SHORT = Duration.ofMillis(400);
 
-    /** Has to be renewed within a test, and is, on a busy machine too. */
+    /** A lease short enough to need renewal during a test, and long enough to get it on a busy machine. */
     private static final Duration RENEWED = Duration.ofMillis(1600);
 
-    /** A lease that is still held then has been renewed. */
+    /** A lease that is still held after this time has been renewed. */
     private static final Duration PAST_RENEWED = Duration.ofMillis(1800);
 
     private final InMemoryBackend store = new InMemoryBackend();
 
-    /** A store that counts, and whose calls can be held up; it can also wait for a release, as a queue would. */
+    /**
+     * A backend that counts its calls and can block them. It can also wait for a release, like a store with a queue.
+     */
     private static class Watched implements LockBackend {
         final LockBackend store;
         final AtomicInteger acquiring = new AtomicInteger();
@@ -88,7 +90,7 @@ class LockClientTest {
                     if (closed) {
                         throw new LockStoreException("watched", "closed", "open it", true, null);
                     }
-                    Thread.sleep(1); // the store's own waiting
+                    Thread.sleep(1); // Stands for waiting in the store's queue.
                 }
             } finally {
                 acquiring.decrementAndGet();
@@ -119,9 +121,9 @@ class LockClientTest {
         return LockClient.builder(backend).lease(LONG).build();
     }
 
-    // ------------------------------------------------------------------------------------------------ many at a time
+    // Concurrency
 
-    /** A thousand threads that wait for one name: the store sees one, they are served in order, each alone. */
+    /** A thousand threads wait for one name. The store sees one at a time, and they are served in order. */
     @Test
     void aThousandThreads() throws InterruptedException {
         for (boolean waits : new boolean[] {false, true}) {
@@ -147,7 +149,8 @@ class LockClientTest {
                     threads.add(thread);
                     thread.start();
                     while (locks.waiting("n") <= i) {
-                        Thread.onSpinWait(); // in line before the next one starts, so that the order is known
+                        // Each thread joins the queue before the next starts, so the order is known.
+                        Thread.onSpinWait();
                     }
                 }
                 watched.mostAcquiring.set(watched.acquiring.get());
@@ -211,9 +214,9 @@ class LockClientTest {
                 .count();
     }
 
-    // ------------------------------------------------------------------------------------------------------ interrupt
+    // Interrupts
 
-    /** An interrupt ends a wait, between two questions or within one, and leaves nothing: not here, not in the store. */
+    /** An interrupt ends a wait, whether during a request or between two, and leaves no claim in the store. */
     @Test
     void interrupt() throws InterruptedException {
         for (boolean waits : new boolean[] {false, true}) {
@@ -244,7 +247,7 @@ class LockClientTest {
         }
     }
 
-    /** An interrupt at any moment of an acquire leaves either a lease in the caller's hands or nothing at all. */
+    /** An interrupt at any point of an acquire leaves either a lease with the caller or no claim at all. */
     @Test
     void interruptAtAnyMoment() throws InterruptedException {
         try (LockClient locks = client(store);
@@ -255,7 +258,7 @@ class LockClientTest {
                     try {
                         lease.set(locks.lock("n").acquire());
                     } catch (InterruptedException e) {
-                        // nothing was acquired
+                        // Nothing was acquired.
                     }
                 });
                 thread.start();
@@ -288,9 +291,9 @@ class LockClientTest {
         }
     }
 
-    // --------------------------------------------------------------------------------------------------- run and close
+    // Running a body, and closing
 
-    /** run releases after the body, and gives the body's exception; a loss comes after it, or with it. */
+    /** {@code run} releases after the body and rethrows its exception. A loss is thrown, or added as suppressed. */
     @Test
     void run() throws Exception {
         try (LockClient locks = client(store)) {
@@ -319,7 +322,7 @@ class LockClientTest {
         }
     }
 
-    /** Closing ends waits of every kind with a closed client's exception, and releases what is held. */
+    /** Closing ends blocking and asynchronous waits with IllegalStateException, and releases the held locks. */
     @Test
     void closeEndsWaits() throws Exception {
         for (boolean waits : new boolean[] {false, true}) {
@@ -358,7 +361,7 @@ class LockClientTest {
         }
     }
 
-    /** Closing waits for a store that hangs no longer than the call timeout. */
+    /** Closing waits at most one call timeout for a store that hangs. */
     @Test
     void closeIsBounded() throws InterruptedException {
         Watched watched = new Watched(store, false);
@@ -373,9 +376,9 @@ class LockClientTest {
         watched.mayRelease.release(1000);
     }
 
-    // ----------------------------------------------------------------------------------------------------------- loss
+    // Loss
 
-    /** Callbacks that hang and renewals that hang hold up no other lease, nor the news of a loss. */
+    /** Hanging callbacks and listeners delay neither renewals nor the loss notifications of other leases. */
     @Test
     void hangingUserCode() throws Exception {
         CountDownLatch never = new CountDownLatch(1);
@@ -423,7 +426,7 @@ class LockClientTest {
         }
     }
 
-    /** A thread that waits for the lock that it holds itself is told so, with both places. */
+    /** A thread that waits for a lock that it holds causes a warning with the stack traces of both acquires. */
     @Test
     void waitingForOneself() throws InterruptedException {
         List<LogRecord> logged = Collections.synchronizedList(new ArrayList<>());
@@ -473,7 +476,7 @@ class LockClientTest {
         }
     }
 
-    // ---------------------------------------------------------------------------------------------------- the manual's
+    // Examples from the manual
 
     /** The example of docs/safety.md: user code that loses its lease, tested without sleeping. */
     @Test
@@ -484,14 +487,14 @@ class LockClientTest {
             Lease lease = locks.lock("report").acquire();
             AtomicReference<Loss> loss = new AtomicReference<>();
             lease.onLoss(loss::set);
-            memory.evict("report"); // as a failover would
-            time.advance(Duration.ofSeconds(11)); // the next renewal finds out
+            memory.evict("report"); // A failover could do this.
+            time.advance(Duration.ofSeconds(11)); // The next renewal detects it.
             assertThat(loss.get().reason()).isEqualTo(Loss.Reason.REVOKED);
             assertThatThrownBy(lease::ensureHeld).isInstanceOf(LeaseLostException.class);
         }
     }
 
-    /** In virtual time a wait moves the clock to its own end, and a wait that nothing can end says so. */
+    /** In virtual time, a blocking wait advances the clock until it ends. */
     @Test
     void waitInVirtualTime() throws InterruptedException {
         VirtualTime time = new VirtualTime();

@@ -25,7 +25,7 @@ class LockSetProperties extends VirtualTimeProperty {
     private static final Acquirer CORRECT =
             (client, names, patience) -> client.all(names).tryAcquire(patience);
 
-    /** In the caller's order, and without releasing anything after a failure. */
+    /** A wrong variant: it acquires in the caller's order, and releases nothing after a failure. */
     private static final Acquirer NAIVE = (client, names, patience) -> {
         List<Lease> held = new ArrayList<>();
         for (String name : names.stream().distinct().toList()) {

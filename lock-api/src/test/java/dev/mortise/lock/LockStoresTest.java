@@ -58,7 +58,7 @@ class LockStoresTest {
         return Arbitraries.of(Consistency.class).list().ofMinSize(1).ofMaxSize(6);
     }
 
-    /** The weakest that suffices, of two alike the first, and no other is connected to. */
+    /** Among equal stores the first is chosen, and no other store is connected. */
     @Property(tries = 200)
     void theWeakestThatSufficesIsTaken(@ForAll("strengths") List<Consistency> given, @ForAll Stakes stakes) {
         TestProviders.OPENED.clear();
@@ -82,7 +82,6 @@ class LockStoresTest {
         }
     }
 
-    /** The order in which stores are given decides nothing between stores of different strength. */
     @Property(tries = 200)
     void theOrderDecidesOnlyBetweenStoresAlike(
             @ForAll("strengths") List<Consistency> given, @ForAll Stakes stakes, @ForAll Random random) {
@@ -172,7 +171,7 @@ class LockStoresTest {
         }
     }
 
-    /** What a store is worth is known for certain only when it is connected to. */
+    /** A store's actual guarantees are known only after connecting. */
     @Test
     void aStoreThatTurnsOutWeakerIsRefusedAndClosed() {
         try (LockStores stores = of("consensus://weak")) {
@@ -186,7 +185,6 @@ class LockStoresTest {
         }
     }
 
-    /** Also when it was connected to before, for less. */
     @Test
     void aStoreThatTurnedOutWeakerIsStillRefusedOnceItServesLowerStakes() {
         try (LockStores stores = of("consensus://weak")) {
@@ -213,7 +211,6 @@ class LockStoresTest {
         stores.close();
     }
 
-    /** One that cannot be closed does not keep the others open. */
     @Test
     void closingClosesAllAlsoWhenOneFails() {
         LockStores stores = of("best-effort://sticky", "quorum://sticky", "consensus://c");

@@ -65,7 +65,7 @@ class MarksTest {
         }
     }
 
-    /** The lock is closed, but has no holder: nobody else is going to run the slot. */
+    /** The lock is closed but has no holder, so no other caller is going to run the slot. */
     @Test
     void aQuarantineIsWaitedFor() throws Exception {
         store.acquire(Claim.of("job", "quarantine", Duration.ofSeconds(30)), Duration.ZERO);

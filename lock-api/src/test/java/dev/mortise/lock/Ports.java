@@ -9,16 +9,16 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Ports for the servers of tests. */
+/** Allocates ports for test servers. */
 public final class Ports {
-    /** Of the ports that were given, those of UDP: nobody needs them, and one process alone can have each. */
+    /** Reserves each allocated port across JVMs, by binding the UDP port of the same number. */
     private static final Queue<DatagramSocket> GIVEN = new ConcurrentLinkedQueue<>();
 
     private Ports() {}
 
     /**
-     * A port of the loopback that is free, and that no other test gets, in another JVM either, while this one runs. Not one
-     * of those that the system gives to outgoing connections, which could take it while its server is down.
+     * Returns a free loopback port that no other test gets while this JVM runs, even in another JVM. It is below the
+     * ephemeral range, so an outgoing connection cannot take it while its server is down.
      */
     public static int free() {
         for (int i = 0; i < 1000; i++) {
@@ -31,7 +31,7 @@ public final class Ports {
                     return port;
                 }
             } catch (IOException e) {
-                // Taken.
+                // The port is in use; try another.
             }
         }
         throw new AssertionError("no free port");

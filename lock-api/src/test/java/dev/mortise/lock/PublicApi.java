@@ -30,11 +30,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a module shows to the world, as text: its exports and, for each public type, a line and under it a line for
- * each public or protected member. The text is compared with {@code public-api.txt} beside the module's POM, so that
- * no change of it goes unread.
+ * Renders a module's public API as text: its exports, and a line for each public type and each of its public or
+ * protected members. The text is compared with {@code public-api.txt} beside the module's POM, so that every change is
+ * reviewed.
  *
- * <p>By reflection over the compiled classes, with a rendering of our own: the JDK's changes between releases.
+ * <p>The class renders signatures itself, because the JDK's rendering changes between releases.
  */
 public final class PublicApi {
 
@@ -47,7 +47,10 @@ public final class PublicApi {
         this.classes = classes;
     }
 
-    /** Fails, with the difference and the way to accept it, unless the module of this class is as reviewed. */
+    /**
+     * Fails unless the API of this class's module equals its baseline. The message shows the difference and how to
+     * accept it.
+     */
     public static void assertReviewed(Class<?> anyOfTheModule) throws IOException {
         Path classes = root(anyOfTheModule);
         Path module = classes.getParent().getParent();
@@ -88,7 +91,7 @@ public final class PublicApi {
                 .collect(joining("\n"));
     }
 
-    /** A member's line says nothing without the type that it stands under. */
+    /** Prefixes each member's line with its type, so that the lines can be compared as a set. */
     static Set<String> withOwners(List<String> lines) {
         Set<String> result = new LinkedHashSet<>();
         String owner = "";
@@ -165,7 +168,7 @@ public final class PublicApi {
                 && (type.getDeclaringClass() == null || isPublished(type.getDeclaringClass()));
     }
 
-    /** Protected counts where somebody can extend the class that has it. */
+    /** A protected member is visible if its class can be extended. */
     private static boolean isVisible(int modifiers, Class<?> type) {
         Class<?> owner = type.getDeclaringClass() == null ? type : type.getDeclaringClass();
         return Modifier.isPublic(modifiers)
@@ -192,7 +195,7 @@ public final class PublicApi {
                             .sorted()
                             .collect(joining(", ")));
         }
-        if (type.isEnum()) { // in their order, on which compareTo goes
+        if (type.isEnum()) { // The constants stay in declaration order, on which compareTo depends.
             line.append(Arrays.stream(type.getFields())
                     .filter(Field::isEnumConstant)
                     .map(Field::getName)
@@ -221,7 +224,7 @@ public final class PublicApi {
                 lines.add(line(constructor, type, type.getSimpleName()));
             }
         }
-        // What a class inherits from one that is not published is its own to whoever uses it.
+        // Users see the members that a class inherits from an unpublished superclass as its own.
         for (Class<?> owner = type;
                 owner != null && (owner == type || !isPublished(owner));
                 owner = owner.getSuperclass()) {
@@ -242,7 +245,7 @@ public final class PublicApi {
         return lines;
     }
 
-    /** What every enum and every record has. */
+    /** Whether the compiler generates this method for every enum or record. */
     private static boolean isImplied(Method method) {
         Class<?> owner = method.getDeclaringClass();
         return (owner.isEnum()

@@ -17,10 +17,9 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 
 /**
- * The engine under generated schedules: three clients, two names, calls that are lost, late, hung, refused or answered
- * with nonsense, processes that are stopped and continued, claims removed by an administrator, futures cancelled, leases
- * handed over. After each step and at the end the rules of the engine hold. A failure names its seed, which alone makes
- * the same schedule again.
+ * Runs the engine under generated schedules of three clients and two names. Calls are lost, delayed, hung, refused or
+ * get invalid responses; processes pause; claims are evicted; futures are cancelled; leases are handed over. The
+ * engine's rules must hold after each step. A failure names its seed, which reproduces the schedule.
  */
 class ScheduleTest extends VirtualTimeProperty {
     private static final int STEPS = 40;
@@ -76,7 +75,7 @@ class ScheduleTest extends VirtualTimeProperty {
 
         private record Detached(String name, String ticket, boolean bounded) {}
 
-        /** An acquire under way. */
+        /** An acquire in progress. */
         private final class Wait {
             final SimulatedClient client;
             final String name;
@@ -108,7 +107,7 @@ class ScheduleTest extends VirtualTimeProperty {
             final SimulatedClient client;
             final Lease lease;
             final boolean bounded;
-            boolean over; // was seen not to be held
+            boolean over; // The lease was observed as no longer held.
             boolean evicted;
             boolean disturbed;
             boolean told;
@@ -120,7 +119,9 @@ class ScheduleTest extends VirtualTimeProperty {
                 lease.onLoss(loss -> told = true);
             }
 
-            /** As isHeld() would answer, without asking the process, which may be stopped. */
+            /**
+             * The result that {@code isHeld()} would give, computed without calling the process, which may be paused.
+             */
             boolean counts(long now) {
                 return holdOf(lease).state() == Hold.State.HELD
                         && now - holdOf(lease).end() < 0;
@@ -133,7 +134,7 @@ class ScheduleTest extends VirtualTimeProperty {
                     .count();
         }
 
-        /** Leases that were served with a claim that had served another. */
+        /** The number of leases that were later turns of a claim. */
         int turns() {
             return leases.size()
                     - (int) leases.stream()
@@ -159,7 +160,7 @@ class ScheduleTest extends VirtualTimeProperty {
                     Duration patience =
                             Duration.ofMillis(random.nextInt(3) == 0 ? 0 : WAITS[random.nextInt(WAITS.length)]);
                     long most = random.nextInt(6) == 0 ? 1_500_000_000L : Nanos.FOREVER;
-                    // Sometimes a line, whose waiters get turns of one claim.
+                    // Sometimes several waiters arrive together, so that they get turns of one claim.
                     for (int many = random.nextInt(5) == 0 ? 5 : 1; many > 0; many--) {
                         say("acquire " + client.number + " " + name + " patience " + patience + " most " + most);
                         waits.add(new Wait(client, name, patience, new LeaseOptions(LEASE, most)));
@@ -194,7 +195,7 @@ class ScheduleTest extends VirtualTimeProperty {
                 say("evict " + name);
                 store.evict(name);
                 leases.stream().filter(l -> l.lease.name().equals(name)).forEach(l -> l.evicted = true);
-                // One may have been granted without its caller knowing yet.
+                // A pending acquire may have been granted already.
                 waits.stream().filter(w -> w.name.equals(name)).forEach(w -> w.evicted = true);
             } else if (kind < 94) {
                 if (!waits.isEmpty()) {
@@ -218,7 +219,8 @@ class ScheduleTest extends VirtualTimeProperty {
             } else if (!tickets.isEmpty() && !client.isStopped()) {
                 Detached ticket = tickets.get(random.nextInt(tickets.size()));
                 say("adopt " + client.number + " " + ticket.name());
-                if (!client.fates.contains(SimulatedClient.Fate.HUNG)) { // adopt has no way round a backend that hangs
+                // An adopt would wait forever for a backend that hangs.
+                if (!client.fates.contains(SimulatedClient.Fate.HUNG)) {
                     try {
                         client.engine
                                 .adopt(
@@ -258,7 +260,7 @@ class ScheduleTest extends VirtualTimeProperty {
                     .findFirst();
         }
 
-        /** To the edge of some holder's deadline, where mistakes show. */
+        /** Advances to within a few milliseconds of a holder's deadline, where timing bugs show. */
         private void edge() {
             long now = world.nanoTime();
             long end = leases.stream()
@@ -273,7 +275,7 @@ class ScheduleTest extends VirtualTimeProperty {
         }
 
         private void advance(Duration by) {
-            // In small steps, so that a rule that is broken for a moment only is seen too.
+            // Small steps also catch a rule that is broken only briefly.
             say("advance " + by);
             long until = world.nanoTime() + by.toNanos();
             while (world.nanoTime() < until) {
@@ -285,7 +287,7 @@ class ScheduleTest extends VirtualTimeProperty {
         private void took(SimulatedClient client, Lease lease, long largestBefore, Wait wait, boolean bounded) {
             Known known = new Known(client, lease, bounded);
             known.evicted = wait != null && wait.evicted;
-            // Also while it was on its way to its caller.
+            // A fault while the grant was in flight counts too.
             known.disturbed = !client.fates.isEmpty() || client.isStopped() || (wait != null && wait.disturbed);
             say("  " + client.number + " holds " + lease);
             assertThat(lease.token())
@@ -300,7 +302,7 @@ class ScheduleTest extends VirtualTimeProperty {
             leases.add(known);
         }
 
-        /** By hand and not with AssertJ: this runs a million times. */
+        /** Avoids AssertJ, which is too slow for a million checks. */
         private void check() {
             long now = world.nanoTime();
             for (Wait wait : List.copyOf(waits)) {
@@ -350,7 +352,7 @@ class ScheduleTest extends VirtualTimeProperty {
             }
         }
 
-        /** Faults end, holders release, and nothing is left: not in the store, and not in the engines. */
+        /** Ends the faults, releases all locks, and checks that nothing remains in the store or the engines. */
         private void quiesce() {
             say("quiesce");
             clients.forEach(client -> client.fates.clear());

@@ -4,24 +4,27 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.Set;
 
-/** The kit and a mistake that was put into a backend: {@code -Dmortise.seeds=10} looks for it with ten seeds. */
+/**
+ * Checks that the kit finds a bug that a test has put into a backend. {@code -Dmortise.seeds=10} requires it for ten
+ * seeds.
+ */
 public final class Seeds {
     private static final String SEED = "mortise.tck.seed";
 
-    /** Which mistake shows with which seed is the machine's business too, where real servers are raced for. */
+    /** The number of seeds to try. With real servers, timing also decides whether a seed exposes the bug. */
     private static final int ENOUGH = 3;
 
     private Seeds() {}
 
-    /** One run of the kit with the seed that is set. */
+    /** One run of the kit, with the seed from the system property. */
     public interface Run {
-        /** The numbers of the rules that it found broken. */
+        /** Returns the numbers of the rules that the kit found broken. */
         Set<String> broken() throws Exception;
     }
 
     /**
-     * The mistake is found: with the first seed, or on a busy machine with one of the next two; with each, where a number of
-     * seeds is asked for. What was found is printed.
+     * Asserts that one of the first three seeds finds the bug or, if {@code mortise.seeds} is set, that every seed
+     * does. Prints the rules that each seed found broken.
      */
     public static void assertFound(Run run) throws Exception {
         String before = System.getProperty(SEED);

@@ -20,34 +20,34 @@ import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 
 /**
- * One client process in virtual time: an engine, a network to the store that a test can break, and a process that can be
- * stopped and continued as by SIGSTOP. Everything runs on one thread; a scenario with one seed always runs alike.
+ * One client process in virtual time: an engine, a network that a test can break, and a way to pause the process as
+ * SIGSTOP would. Everything runs on one thread, so a seed always gives the same run.
  */
 final class SimulatedClient {
     static final Duration CALL_TIMEOUT = Duration.ofMillis(250);
     private static final long ONE_WAY = 2_000_000;
 
-    /** What becomes of the next calls, in order; a call without a fate is answered after two milliseconds each way. */
+    /** A fault for one call. A call without a fault takes two milliseconds each way. */
     enum Fate {
         /** The request never arrives; the client gets an exception after the call timeout. */
         REQUEST_LOST,
-        /** It takes effect; the client gets an exception after the call timeout. */
+        /** The request takes effect; the client gets an exception after the call timeout. */
         REPLY_LOST,
-        /** It takes effect long after the client got its exception. */
+        /** The request takes effect after the client got its exception. */
         REQUEST_LATE,
-        /** It takes effect at once; the answer comes late, but within the call timeout. */
+        /** The request takes effect at once; the response comes late, but within the call timeout. */
         REPLY_SLOW,
-        /** Both come, and both late: the call breaks the contract of ending within the call timeout. */
+        /** Request and response both arrive late, so the call exceeds the call timeout. */
         REPLY_VERY_LATE,
-        /** It takes effect, and the client never hears anything. */
+        /** The request takes effect, and the call never returns. */
         HUNG,
-        /** An exception at once that says that nothing happened, which is true. */
+        /** The call fails at once, and correctly reports that it had no effect. */
         REFUSED,
-        /** An exception at once of a kind that nobody expects, after the effect. */
+        /** The request takes effect, and the call throws an unexpected error. */
         BUG,
-        /** An answer that makes no sense. */
+        /** The request takes effect, and the response is invalid. */
         NONSENSE,
-        /** Of a renewal, every second grant is left out of the answer. */
+        /** The response to a renewal omits every second grant. */
         PARTIAL
     }
 
@@ -71,7 +71,7 @@ final class SimulatedClient {
         this(number, world, store, door -> door);
     }
 
-    /** With something between the engine and the network: for clients that are wrong on purpose. */
+    /** Wraps the gateway with {@code between}, so that a test can build a deliberately wrong client. */
     SimulatedClient(int number, VirtualTime world, LockBackend store, UnaryOperator<Gateway> between) {
         this.number = number;
         this.world = world;
@@ -86,7 +86,7 @@ final class SimulatedClient {
                 List.of(events::add)));
     }
 
-    /** Nothing of this process runs until then; its clock goes on. */
+    /** Pauses the process for this long. Its clock keeps running. */
     void stop(Duration time) {
         stoppedUntil = Math.max(stoppedUntil, world.nanoTime() + time.toNanos());
     }
@@ -95,7 +95,7 @@ final class SimulatedClient {
         return world.nanoTime() < stoppedUntil;
     }
 
-    /** Runs once the process runs. */
+    /** Runs the task now, or when the process resumes. */
     private void running(Runnable task) {
         if (isStopped()) {
             world.schedule(Duration.ofNanos(stoppedUntil - world.nanoTime()), () -> running(task));
@@ -156,9 +156,9 @@ final class SimulatedClient {
         }
     }
 
-    /** Carries calls to the store in time, and checks what the engine may never do. */
+    /** Delivers calls to the store in virtual time, and records any call that breaks the SPI's contract. */
     private final class Network implements Gateway {
-        /** Of an effect whose answer is lost. */
+        /** Discards a response that is lost. */
         private static void ignore(Object unused) {}
 
         private Fate next() {
@@ -264,7 +264,7 @@ final class SimulatedClient {
                     onReply,
                     done);
             return () -> {
-                // Abandoned: the engine no longer waits for it, and may ask for the next in line.
+                // The engine has abandoned this call, and may send the next waiter's request.
                 if (counted[0]) {
                     counted[0] = false;
                     waitingAtStore.merge(name, -1, Integer::sum);
@@ -330,7 +330,7 @@ final class SimulatedClient {
             call(() -> store.release(claim), () -> null, live -> live, Runnable::run, done);
         }
 
-        /** Both in one message, as in a store that can; or the release alone, as in all others. */
+        /** Even-numbered clients combine the release and the acquire in one message; the others only release. */
         @Override
         public void release(Claim claim, Claim next, Executor on, Passed done) {
             if (number % 2 == 1) {

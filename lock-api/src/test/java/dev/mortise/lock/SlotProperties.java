@@ -76,7 +76,8 @@ class SlotProperties extends VirtualTimeProperty {
                                 }));
                     });
                 }
-                // A short holder that runs nothing, as a late caller of the previous slot is.
+                // A holder that briefly takes the lock without running the job, like a late caller of the previous
+                // slot.
                 long before = Math.max(0, i * PERIOD - 20);
                 world.actors.spawn(() -> {
                     world.actors.sleep(before);

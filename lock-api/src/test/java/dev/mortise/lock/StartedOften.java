@@ -12,19 +12,19 @@ import java.util.spi.ToolProvider;
 import java.util.stream.Stream;
 
 /**
- * A program that tests start again and again, with an archive of its classes (JEP 310), which takes a third off the
- * processor time of a start. Made by two more starts; deleted when this JVM ends. Where it cannot be made the program starts
- * as it always does.
+ * Builds a class-data archive (JEP 310) for a program that tests start many times, which saves a third of the CPU time
+ * of each start. Building it takes two extra starts, and it is deleted when this JVM ends. Without an archive, the
+ * program starts normally.
  */
 public final class StartedOften {
     private StartedOften() {}
 
     /**
-     * Options of its JVM, the class path among them.
+     * Builds the archive, and returns the JVM options that use it, including the class path.
      *
-     * @param jvm the other options, which must be the same each time
-     * @param state a variable of the environment by which it is told where to keep what it keeps
-     * @param program the main class, and arguments with which it does what it mostly does, and ends
+     * @param jvm the other JVM options, which must be the same for every start
+     * @param state the environment variable that names the program's state folder
+     * @param program the main class, and the arguments of a typical run that exits
      */
     public static List<String> options(String classPath, List<String> jvm, String state, String... program) {
         try {
@@ -41,7 +41,7 @@ public final class StartedOften {
             dumping.addAll(List.of("-Xshare:dump", "-XX:SharedClassListFile=" + list));
             dumping.addAll(List.of("-XX:SharedArchiveFile=" + archive, "-cp", jars));
             run(dumping, state, folder);
-            // No word about the archive where the program's own output is.
+            // Logging is off, so that archive warnings do not mix with the program's output.
             return List.of("-XX:SharedArchiveFile=" + archive, "-Xlog:disable", "-Xlog:all=off", "-cp", jars);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -50,7 +50,7 @@ public final class StartedOften {
         }
     }
 
-    /** An archive knows no folders. */
+    /** Packs each folder of the class path into a JAR, because an archive supports only JARs. */
     private static String jars(String classPath, Path folder) {
         List<String> jars = new ArrayList<>();
         for (String each : classPath.split(File.pathSeparator, -1)) {
@@ -84,7 +84,7 @@ public final class StartedOften {
                 Files.delete(each);
             }
         } catch (IOException | UncheckedIOException e) {
-            // Among other temporary files.
+            // The files stay in the temporary folder, which is harmless.
         }
     }
 }

@@ -57,13 +57,13 @@ class TicketTest {
         assertThat(Ticket.parse(ticket.toString())).isEqualTo(ticket);
     }
 
-    /** It can be a part of a URL, an argument of a command or a variable of an environment as it is. */
+    /** A ticket needs no escaping in a URL, a command argument or an environment variable. */
     @Property
     void aTicketIsUrlSafe(@ForAll("tickets") Ticket ticket) {
         assertThat(ticket.toString()).matches("m1\\.[A-Za-z0-9_-]+");
     }
 
-    /** One character damaged: refused, or another ticket, of which no store knows. Never this one, never another error. */
+    /** A ticket with one wrong character is rejected or parses as a different ticket. No other exception occurs. */
     @Property(tries = 20)
     void aDamagedCharacterIsRefusedOrGivesAnotherTicket(@ForAll("tickets") Ticket ticket) {
         String text = ticket.toString();
@@ -76,7 +76,7 @@ class TicketTest {
         }
     }
 
-    /** The same for every bit and byte of what is inside. */
+    /** Flips each bit of the decoded bytes, and each whole byte. */
     @Property(tries = 20)
     void aDamagedByteIsRefusedOrGivesAnotherTicket(@ForAll("tickets") Ticket ticket) {
         byte[] bytes = Base64.getUrlDecoder().decode(ticket.toString().substring(3));
@@ -143,7 +143,7 @@ class TicketTest {
         assertRefusedOrOther("m1." + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes), TICKET);
     }
 
-    /** A ticket that no lock can have given out: no name, no owner, no token, no lease. */
+    /** Covers an invalid name, owner, token and lease. */
     @Test
     void aTicketOfNothingIsRefused() {
         for (Ticket bad : new Ticket[] {
@@ -163,7 +163,7 @@ class TicketTest {
         }
     }
 
-    /** Names that UTF-8 cannot hold are not made into other names. */
+    /** Malformed UTF-8 must not be decoded into another name. */
     @Test
     void bytesThatAreNotUtf8AreRefused() {
         byte[] bytes = {0, 1, (byte) 0xff, 0, 1, 'o', 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1};

@@ -47,7 +47,7 @@ public abstract class TlsSuite {
     /** The port of a server that requires no client certificate. */
     protected int port;
 
-    /** The port of a server that requires one. */
+    /** The port of a server that requires a client certificate. */
     private int strictPort;
 
     private final List<AutoCloseable> servers = new ArrayList<>();

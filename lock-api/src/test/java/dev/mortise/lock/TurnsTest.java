@@ -28,7 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** One claim for several leases of a client, in turn: what it may, what it must not, and what it costs the store. */
+/** Tests when one claim may serve several leases of a client in turn, and how many requests that takes. */
 class TurnsTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
     private static final LeaseOptions TERMS = new LeaseOptions(LEASE, Nanos.FOREVER);
@@ -37,10 +37,10 @@ class TurnsTest {
     private final VirtualTime world = new VirtualTime();
     private final InMemoryBackend store = new InMemoryBackend(world);
 
-    /** Its releases ask for the next in line. */
+    /** A client whose releases also acquire for the next waiter. */
     private final SimulatedClient a = new SimulatedClient(0, world, store);
 
-    /** Its releases do not. */
+    /** A client whose releases only release. */
     private final SimulatedClient b = new SimulatedClient(1, world, store);
 
     @AfterEach
@@ -61,7 +61,7 @@ class TurnsTest {
         return client.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
     }
 
-    /** Releases, and gives the next one time to get the lock, from the store if need be. */
+    /** Releases, and gives the next waiter time to get the lock, with a request if it needs one. */
     private void release(SimulatedClient client, Lease lease) {
         assertThat(lease.isHeld()).isTrue();
         CompletableFuture<Boolean> done = letGo(client, lease);
@@ -69,7 +69,7 @@ class TurnsTest {
         assertThat(done.join()).isTrue();
     }
 
-    /** Releases to the next in line, in no time. */
+    /** Releases, and asserts that the next waiter gets a turn without a request. */
     private void passOn(Lease lease) {
         int calls = a.calls;
         assertThat(letGo(a, lease)).isCompletedWithValue(true);
@@ -77,9 +77,7 @@ class TurnsTest {
         assertThat(a.calls).isEqualTo(calls);
     }
 
-    /**
-     * Waiters of one client, the first of whom holds a claim for which the store was asked when all of them stood in line.
-     */
+    /** Returns waiters of one client. The first holds a claim that was sent while all of them were waiting. */
     private List<CompletableFuture<Optional<Lease>>> line(SimulatedClient client, LeaseOptions... options) {
         CompletableFuture<Optional<Lease>> before = ask(client, TERMS);
         advance(10);
@@ -110,9 +108,9 @@ class TurnsTest {
         assertThat(client.engine.contents()).isEqualTo(EMPTY);
     }
 
-    // -------------------------------------------------------------------------------------------------------- the turn
+    // Turns
 
-    /** Four leases to a claim, in the order of the line, with growing tokens; the store is asked for every fourth. */
+    /** Each claim serves four leases in queue order with growing tokens, so only every fourth needs a request. */
     @Test
     void fourLeasesToAClaim() {
         for (SimulatedClient client : List.of(a, b)) {
@@ -142,7 +140,7 @@ class TurnsTest {
         }
     }
 
-    /** With its turn over, a lease is over as after any release. */
+    /** A lease that has passed its claim on behaves like any released lease. */
     @Test
     void handleOfAnEarlierTurn() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -168,7 +166,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** It gets what is left of the lease as the store last confirmed it, and is renewed as every lease. */
+    /** The next turn gets the remaining time of the confirmed lease, and is renewed as usual. */
     @Test
     void whatIsLeftIsWhatWasConfirmed() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -188,7 +186,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** Listeners hear of each lease, with its own token; and of no attempt, because the store is not asked. */
+    /** Listeners get events for each turn, with its own token, and no ATTEMPT because no request is sent. */
     @Test
     void events() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -209,7 +207,7 @@ class TurnsTest {
         assertThat(acquired.remaining()).isBetween(LEASE.minusMillis(120), LEASE.minusMillis(30));
     }
 
-    /** The time for which it may be held at most counts from its own beginning, and is renewed for if need be. */
+    /** The limit of a hold counts from the start of its own turn, and the claim is renewed to cover it. */
     @Test
     void holdAtMostCountsAnew() {
         LeaseOptions bounded = new LeaseOptions(LEASE, LEASE.toNanos());
@@ -234,9 +232,9 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    // ---------------------------------------------------------------------------------------------------- and no turn
+    // Cases without a turn
 
-    /** Not a turn: {@code second} gets a claim of its own. */
+    /** Asserts that {@code second} has its own claim. */
     private static void assertNoTurn(Lease first, Lease second) {
         assertThat(owner(second)).isNotEqualTo(owner(first));
         assertThat(second.token()).isGreaterThan(first.token());
@@ -248,7 +246,10 @@ class TurnsTest {
         assertThat(second.token()).isEqualTo(first.token() + 1);
     }
 
-    /** Who came after the store was asked is not served with that claim: a newer one may have been granted before he came. */
+    /**
+     * A waiter that arrived after the claim was sent gets no turn, because a newer claim may have been granted before
+     * it.
+     */
     @Test
     void notForThoseWhoCameLater() {
         CompletableFuture<Optional<Lease>> first = ask(a, TERMS);
@@ -256,7 +257,8 @@ class TurnsTest {
         advance(10);
         release(a, lease(first));
         assertNoTurn(lease(first), lease(second));
-        // What it is for: the claim is lost, another client's comes and goes, and then he asks.
+        // The case that the rule prevents: the claim is lost, another client gets a newer one, and then a third waiter
+        // arrives.
         store.evict("n");
         CompletableFuture<Optional<Lease>> other = ask(b, TERMS);
         advance(10);
@@ -270,7 +272,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** Turns begin within a tenth of a second: clients elsewhere wait for no more than that and one hold. */
+    /** Turns begin within 100 ms of the grant, so other clients wait at most that long plus one hold. */
     @Test
     void notLongAfterTheGrant() {
         for (int held : new int[] {99, 100}) {
@@ -289,7 +291,7 @@ class TurnsTest {
         }
     }
 
-    /** Nor when a renewal is due, so that nobody begins with less than others have before theirs. */
+    /** A turn that began when a renewal is due would start with too little of the lease. */
     @Test
     void notWhenARenewalIsDue() {
         Duration shortLease = Duration.ofMillis(300);
@@ -310,7 +312,7 @@ class TurnsTest {
         }
     }
 
-    /** Nor while one is under way: its answer belongs to the lease that it was sent for. */
+    /** The response to a renewal belongs to the lease that it was sent for. */
     @Test
     void notWhileARenewalIsUnderWay() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -328,7 +330,6 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** Nor when one was not answered. */
     @Test
     void notAfterARenewalWithoutAnAnswer() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -342,7 +343,6 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** A lease of another length is a claim of its own. */
     @Test
     void notForAnotherLength() {
         LeaseOptions longer = new LeaseOptions(LEASE.multipliedBy(2), Nanos.FOREVER);
@@ -362,7 +362,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** Where something in the store may be compared with the claim, each lease has one, and the claim's own token. */
+    /** With {@code claimPerLease}, each lease has its own claim and that claim's token. */
     @Test
     void notWhereClaimsAreCompared() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, true));
@@ -381,8 +381,8 @@ class TurnsTest {
     }
 
     /**
-     * Where each lease has a claim, a release that comes soon asks for the next one in the same request; if it comes later, he
-     * stands in the store's queue by then.
+     * With {@code claimPerLease}, an early release acquires for the next waiter in the same request. Before a later
+     * release, that waiter has joined the store's queue.
      */
     @Test
     void aReleaseThatComesSoonAsksForTheNextClaim() {
@@ -402,9 +402,12 @@ class TurnsTest {
         nothingIsLeft(client);
     }
 
-    // ------------------------------------------------------------------------------------------------ on a fair store
+    // Fair stores
 
-    /** Whoever can have a turn needs no place in the store's queue; who is behind the last turn takes one as it begins. */
+    /**
+     * A waiter that can get a turn stays out of the store's queue. The first that cannot joins when the last turn
+     * begins.
+     */
     @Test
     void thePlaceInTheQueueIsTakenWithTheLastTurn() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
@@ -427,7 +430,7 @@ class TurnsTest {
         nothingIsLeft(client);
     }
 
-    /** With the time for turns over while the lock is held, the first in line takes a place in the store's queue. */
+    /** If the lock is still held when the time for turns ends, the first waiter joins the store's queue. */
     @Test
     void thePlaceInTheQueueIsTakenWhenNoTurnCanCome() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
@@ -445,7 +448,6 @@ class TurnsTest {
         nothingIsLeft(client);
     }
 
-    /** Patience ends a wait for a turn as any other. */
     @Test
     void patienceEndsAWaitForATurn() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
@@ -460,9 +462,9 @@ class TurnsTest {
         nothingIsLeft(client);
     }
 
-    // -------------------------------------------------------------------------------------------- what goes wrong then
+    // Faults during turns
 
-    /** Nobody elsewhere is kept out: after four leases the lock is free for a moment, and whoever takes it comes next. */
+    /** After four leases the lock is briefly free in the store, so another client can get it. */
     @Test
     void othersGetInAfterFour() throws InterruptedException {
         List<CompletableFuture<Optional<Lease>>> line = line(b, all(6));
@@ -488,7 +490,9 @@ class TurnsTest {
         assertThat(lease(line.get(4)).token()).isGreaterThan(grant.get().token() * 4 + 3);
     }
 
-    /** A claim that was lost is found out by whoever has it then; all tokens of it are smaller than those of the next. */
+    /**
+     * The turn that has a lost claim at its renewal detects the loss. All its turns' tokens are below the next claim's.
+     */
     @Test
     void lostInBetween() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(4));
@@ -510,7 +514,7 @@ class TurnsTest {
         assertThat(lease(line.get(2)).token()).isGreaterThan(lease(other).token());
     }
 
-    /** So does its release, and the next in line then asks for itself. */
+    /** A release also detects that the claim was lost during an earlier turn. */
     @Test
     void lostAndReleased() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -524,7 +528,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** A lease that a stopped process has passed on ends at its deadline, as every lease. */
+    /** A turn that begins just before the process pauses still ends at its deadline. */
     @Test
     void passedOnByAProcessThatStops() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
@@ -542,7 +546,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** Who is gone when the turn comes to him gives the claim back; and who comes after him gets the lock. */
+    /** If a waiter cancels just as its turn begins, the claim is released and the next waiter gets a new one. */
     @Test
     void abandonedAtThatMoment() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(3));
@@ -556,7 +560,7 @@ class TurnsTest {
         nothingIsLeft(a);
     }
 
-    /** A ticket carries the token that the store knows, whatever the turn. */
+    /** A ticket carries the store's token, whichever turn was detached. */
     @Test
     void detachedAfterATurn() {
         List<CompletableFuture<Optional<Lease>>> line = line(a, all(3));
@@ -566,7 +570,7 @@ class TurnsTest {
         Lease heir = b.engine.adopt(Ticket.parse(ticket), ticket, TERMS).orElseThrow();
         assertThat(heir.token()).isGreaterThan(second.token() + 2);
         assertThat(line.get(2)).isNotDone();
-        // An adopted claim serves nobody else: it was not asked for on behalf of a line.
+        // An adopted claim has no turns, because no waiters preceded it.
         CompletableFuture<Optional<Lease>> next = ask(b, TERMS);
         release(b, heir);
         advance(1_000);
@@ -591,7 +595,7 @@ class TurnsTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** A store whose tokens are so large that they cannot be multiplied is refused, and not given wrong ones. */
+    /** A token that would overflow when multiplied by four fails the acquire. */
     @Test
     void tokensThatAreTooLarge() {
         long largest = (1L << 61) - 1;
@@ -611,7 +615,7 @@ class TurnsTest {
         nothingIsLeft(client);
     }
 
-    /** Who asks for the holder is told a token as leases have it: of this client's lease the very one. */
+    /** {@code holder} shows the exact token of this client's lease, and the first turn's token for another client. */
     @Test
     void holderIsShownWithTheTokenOfItsLease() throws InterruptedException {
         InMemoryBackend memory = new InMemoryBackend();
@@ -633,9 +637,12 @@ class TurnsTest {
         }
     }
 
-    // ---------------------------------------------------------------------------------------------------- with threads
+    // Real threads
 
-    /** Threads that take turns, some of which are interrupted: one at a time, with growing tokens, and nobody is forgotten. */
+    /**
+     * Threads take turns while one is interrupted. They hold the lock one at a time with growing tokens, and all are
+     * served.
+     */
     @Test
     void threads() throws InterruptedException {
         Counted counted = new Counted(new InMemoryBackend());
@@ -683,7 +690,7 @@ class TurnsTest {
         assertThat(counted.holder("n")).isEmpty();
     }
 
-    /** A store with something of its own. */
+    /** Forwards every call, so that a subclass can override one. */
     private static class Over implements LockBackend {
         final LockBackend store;
 
@@ -725,7 +732,7 @@ class TurnsTest {
         public void close() {}
     }
 
-    /** Says that it is fair, so that the first in line asks while his own client has the lock. */
+    /** Declares fairness, so that the first waiter sends a request even while its own client holds the lock. */
     static final class Fair extends Over {
         private final boolean claimPerLease;
 

@@ -6,9 +6,9 @@ import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * Gives what tests wait for a minute where they name no limit: Awaitility's ten seconds are over on a busy machine before a
- * server has started. And has it looked for at once, and more often at first: by itself Awaitility looks every 100 ms, after
- * as many, and most things have come by then. JUnit finds it by itself, in all modules.
+ * Sets Awaitility's defaults; JUnit finds this extension in all modules. The timeout is a minute, because a server can
+ * need more than the usual ten seconds to start on a busy machine. Polling starts at once and backs off to 100 ms,
+ * because most conditions hold much sooner than that.
  */
 public final class Unhurried implements BeforeAllCallback {
     private static final long SELDOM = 100;

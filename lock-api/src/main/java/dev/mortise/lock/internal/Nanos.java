@@ -2,9 +2,9 @@ package dev.mortise.lock.internal;
 
 import java.time.Duration;
 
-/** Durations as nanoseconds that can be added to a reading of the ticker and compared by subtraction. */
+/** Durations in nanoseconds, which can be added to a ticker reading and compared by subtraction. */
 public final class Nanos {
-    /** About 73 years: stands for everything longer, so that no sum overflows into the past. */
+    /** About 73 years. It stands for any longer duration, so that sums do not overflow. */
     public static final long FOREVER = Long.MAX_VALUE / 4;
 
     private Nanos() {}

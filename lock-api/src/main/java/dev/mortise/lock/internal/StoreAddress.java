@@ -171,7 +171,7 @@ public final class StoreAddress {
         }
     }
 
-    /** Such a store may be in use, however it got its name. */
+    /** An existing file may be a store in use, even if its name looks like a misplaced option. */
     private static boolean isExistingSqliteFile(UriText uri) {
         return uri.scheme().equals("jdbc:sqlite") && new File(uri.base().substring("jdbc:sqlite:".length())).isFile();
     }

@@ -93,7 +93,7 @@ public class StoreFailure extends Exception {
                 : this;
     }
 
-    /** The same failure, of an operation that leaves nothing to undo. */
+    /** Returns this failure for an operation that leaves nothing to undo. */
     public StoreFailure withoutEffect() {
         return new StoreFailure(kind, String.valueOf(getMessage()), advice, false, this);
     }

@@ -5,7 +5,7 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** The answer to an acquire: granted, or held by somebody else. Immutable. */
+/** The result of an acquire: the lock was granted, or another owner holds it. Immutable. */
 public final class Attempt {
     private final @Nullable Grant grant;
     private final Duration pause;
@@ -22,20 +22,21 @@ public final class Attempt {
     }
 
     /**
-     * Somebody else holds it, and it is not known for how long. Nothing of this owner is left in the store.
+     * Reports that another owner holds the lock, for an unknown time. The refused claim must have left nothing in the
+     * store.
      *
-     * @param pause the shortest pause after which it makes sense to ask this store again; the caller lengthens it from
-     *     try to try
+     * @param pause the shortest useful delay before a retry; the client lengthens it with each retry
      */
     public static Attempt held(Duration pause) {
         return new Attempt(null, requirePositive(pause), null);
     }
 
     /**
-     * Somebody else holds it, for at most {@code rest} more unless he renews. Nothing of this owner is left.
+     * Reports that another owner holds the lock, for at most {@code rest} unless it renews. The refused claim must have
+     * left nothing in the store.
      *
-     * @param pause as above
-     * @param rest what is left of the holder's lease by the store's clock; the caller comes back no later than that
+     * @param pause the shortest useful delay before a retry; the client lengthens it with each retry
+     * @param rest the remaining time of the holder's lease, by the store's clock; the client retries by then
      */
     public static Attempt held(Duration pause, Duration rest) {
         Objects.requireNonNull(rest, "rest");
@@ -54,12 +55,12 @@ public final class Attempt {
         return Optional.ofNullable(grant);
     }
 
-    /** The shortest sensible pause; zero for a grant. */
+    /** The shortest useful delay before a retry; zero for a grant. */
     public Duration pause() {
         return pause;
     }
 
-    /** What is left of the holder's lease, if the store told. */
+    /** The remaining time of the holder's lease, if the store reported it. */
     public Optional<Duration> rest() {
         return Optional.ofNullable(rest);
     }

@@ -5,7 +5,7 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.function.LongSupplier;
 
-/** What a backend gets from its client: the ticker and the timeouts. Immutable; for any thread. */
+/** What a backend gets from its client: the ticker and the timeouts. Immutable. */
 public final class BackendContext {
     private final LongSupplier ticker;
     private final Duration callTimeout;
@@ -20,20 +20,20 @@ public final class BackendContext {
         }
     }
 
-    /** For clients, and for tests of backends. */
+    /** Creates a context. Outside {@code LockClient}, only tests of backends need this. */
     public static BackendContext of(LongSupplier ticker, Duration callTimeout) {
         return new BackendContext(ticker, callTimeout, Duration.ofNanos(Nanos.FOREVER));
     }
 
     /**
-     * The monotonic ticker, in nanoseconds from an arbitrary point, as {@link System#nanoTime()}. The only clock that
-     * {@link Grant#since()} may come from.
+     * Reads the monotonic ticker, in nanoseconds from an arbitrary origin, like {@link System#nanoTime()}.
+     * {@link Grant#since()} must come from this clock.
      */
     public long nanoTime() {
         return ticker.getAsLong();
     }
 
-    /** The longest that a call may take, beyond the patience of an acquire. Positive. */
+    /** How long a call may take, in addition to the patience of an acquire. Always positive. */
     public Duration callTimeout() {
         return callTimeout;
     }

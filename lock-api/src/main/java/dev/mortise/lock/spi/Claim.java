@@ -9,9 +9,10 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One attempt to own a lock: a name, an owner, a lease. Equal when name and owner are. Immutable.
+ * One attempt to own a lock: a name, an owner id and a lease length. Two claims are equal if their names and owners
+ * are. Immutable.
  *
- * <p>Clients make claims, and so do tests of backends; backends only receive them.
+ * <p>Clients and tests create claims; backends receive them.
  */
 public final class Claim {
     /** The longest name, in bytes of UTF-8. */
@@ -36,7 +37,7 @@ public final class Claim {
     }
 
     /**
-     * A claim.
+     * Creates a claim.
      *
      * @param name see {@link #requireName}
      * @param owner 1 to 128 printable ASCII characters without space, unique to this attempt
@@ -46,7 +47,7 @@ public final class Claim {
         return new Claim(name, owner, lease, null);
     }
 
-    /** The same claim with a {@link #limit()}. */
+    /** Returns a copy with a {@link #limit()}. */
     public Claim limitedTo(Duration limit) {
         if (limit.isNegative()) {
             throw new IllegalArgumentException("limit must not be negative: " + limit);
@@ -55,10 +56,10 @@ public final class Claim {
     }
 
     /**
-     * Checks a lock's name: not empty, no unpaired surrogates, at most 512 bytes of UTF-8.
+     * Checks that a lock's name is not empty, has no unpaired surrogates, and has at most 512 bytes of UTF-8.
      *
      * @return the name
-     * @throws IllegalArgumentException if it is none; says why
+     * @throws IllegalArgumentException if the name is invalid; the message says why
      */
     public static String requireName(String name) {
         Objects.requireNonNull(name, "name");
@@ -95,8 +96,8 @@ public final class Claim {
     }
 
     /**
-     * The text as it may stand in a message or a log: control characters, line ends, marks that turn the direction of
-     * writing, and halves of surrogate pairs are escaped.
+     * Makes text safe for a message or a log, by escaping control characters, line breaks, formatting characters such
+     * as direction overrides, unpaired surrogates, and private or unassigned code points.
      */
     public static String printable(String text) {
         StringBuilder out = new StringBuilder(text.length());
@@ -125,24 +126,25 @@ public final class Claim {
         return owner;
     }
 
-    /** The lease asked for; at least one millisecond. */
+    /** The requested lease length; at least one millisecond. */
     public Duration lease() {
         return lease;
     }
 
     /**
-     * How long after the grant the holder stops, if it has a deadline. Only a backend that declares {@link
-     * Guarantees#claimPerLease()} is told. It may ignore the limit, or let the claim end then, without a {@linkplain
-     * Guarantees#quarantines() quarantine}. In that case no grant or renewal may last beyond the claim's end.
+     * How long after the grant the holder stops, if it has a deadline. Only a backend that declares
+     * {@link Guarantees#claimPerLease()} receives a limit. It may ignore the limit, or let the claim end then, without
+     * a {@linkplain Guarantees#quarantines() quarantine}. In that case no grant or renewal may last beyond the claim's
+     * end.
      */
     public Optional<Duration> limit() {
         return Optional.ofNullable(limit);
     }
 
     /**
-     * The store's yes to this claim.
+     * Creates the grant of this claim.
      *
-     * @param granted the lease that the holder may count on from {@code since}
+     * @param granted how long the holder may rely on the lock, from {@code since}
      * @param token the fencing token; positive
      * @param since see {@link Grant#since()}
      */

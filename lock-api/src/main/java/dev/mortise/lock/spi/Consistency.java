@@ -1,13 +1,13 @@
 package dev.mortise.lock.spi;
 
-/** How strong a store's word is, weakest first. Compare with {@link #compareTo}. */
+/** How reliably a store keeps a grant. The constants are ordered from weakest to strongest. */
 public enum Consistency {
-    /** One server whose failover or restart can lose the lock. */
+    /** A single server, whose failover or restart can lose a lock. */
     BEST_EFFORT,
-    /** A majority of independent servers: a minority may be lost, clocks may not jump. */
+    /** A majority of independent servers. A minority may be lost, but their clocks must not jump. */
     QUORUM,
-    /** As strong as one database and its failover. */
+    /** A database, as reliable as its commits and its failover. */
     DATABASE,
-    /** A replicated log: no acknowledged grant is lost while a majority lives. */
+    /** A replicated log, which loses no acknowledged grant while a majority of its servers survives. */
     CONSENSUS
 }

@@ -3,7 +3,10 @@ package dev.mortise.lock.spi;
 import java.time.Duration;
 import java.util.Objects;
 
-/** The store's yes to a claim: lease, fencing token and the moment it counts from. Immutable. */
+/**
+ * The store's acceptance of a claim: a fencing token, a lease length, and the time from which the lease counts.
+ * Immutable.
+ */
 public final class Grant {
     private final Claim claim;
     private final Duration lease;
@@ -23,12 +26,12 @@ public final class Grant {
         }
     }
 
-    /** The same grant after a renewal: the same lease, from a later {@code since}. */
+    /** Returns this grant after a renewal, with the same lease length and a later {@code since}. */
     public Grant renewed(long since) {
         return new Grant(claim, lease, token, since);
     }
 
-    /** The same grant after a renewal that the store gave another length. */
+    /** Returns this grant after a renewal for which the store chose another lease length. */
     public Grant renewed(Duration lease, long since) {
         return new Grant(claim, lease, token, since);
     }
@@ -45,19 +48,19 @@ public final class Grant {
         return claim.owner();
     }
 
-    /** What the holder may count on from {@link #since()}; may differ from the lease asked for. */
+    /** How long the holder may rely on the lock, from {@link #since()}. It may differ from the requested length. */
     public Duration lease() {
         return lease;
     }
 
-    /** The fencing token: positive, one per grant, kept by every renewal. */
+    /** The fencing token. It is positive and unique to the grant, and renewals do not change it. */
     public long token() {
         return token;
     }
 
     /**
-     * A reading of {@link BackendContext#nanoTime()}, in nanoseconds, taken before the send of the last request known
-     * to have started or restarted the lease.
+     * A reading of {@link BackendContext#nanoTime()}, taken before the backend sent the last request that is known to
+     * have started or restarted the lease.
      */
     public long since() {
         return since;

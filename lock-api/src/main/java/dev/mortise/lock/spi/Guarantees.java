@@ -10,8 +10,8 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a backend promises. Declared, not found out: the compatibility kit tests that neither too much nor too little is
- * declared. Immutable.
+ * The guarantees that a backend declares. The client relies on them without checking; the compatibility kit tests them.
+ * Immutable.
  */
 public final class Guarantees {
     private final Consistency consistency;
@@ -61,69 +61,78 @@ public final class Guarantees {
         return consistency;
     }
 
-    /** The events through which two holders' leases never overlap. */
+    /** The events during which the leases of two holders still never overlap. */
     public Set<StoreEvent> exclusionSurvives() {
         return exclusionSurvives;
     }
 
-    /** The events through which tokens stay unique and growing, each by itself: not data that is lost when a clock is set back. */
+    /**
+     * The events during which tokens still stay unique and increasing. Each event counts alone: a store may survive a
+     * data loss and a clock step, but not both together.
+     */
     public Set<StoreEvent> tokensSurvive() {
         return tokensSurvive;
     }
 
-    /** The shortest lease; a shorter one asked for is raised to it. */
+    /** The shortest lease length. A shorter request is raised to it. */
     public Duration shortestLease() {
         return shortestLease;
     }
 
-    /** The longest lease; a longer one is refused before any I/O. */
+    /** The longest lease length. The client rejects a longer request before any I/O. */
     public Duration longestLease() {
         return longestLease;
     }
 
-    /** The unit of leases: others are rounded up to a multiple. */
+    /** The unit of lease lengths. A request is rounded up to a multiple of it. */
     public Duration granularity() {
         return granularity;
     }
 
-    /** The time, from its last renewal's arrival, within which a claim of this lease ends by itself. */
+    /**
+     * The time within which the store frees an unrenewed claim with this lease length, counted from the arrival of its
+     * last acquire or renewal.
+     */
     public Duration freedWithin(Duration lease) {
         return freedWithin.apply(lease);
     }
 
     /**
-     * Whether the lock stays closed for a while after a claim has ended without its client, as after a crash. The
-     * first acquire that finds such a claim is then refused, however late it comes, and the lock is free within {@link
-     * #freedWithin} of that acquire. For stores that cannot tell an expired claim from one that was ended early.
+     * Whether the lock stays closed for a while after a claim has ended without its client, as after a crash. The first
+     * acquire that finds such a claim is then refused, however late it comes, and the lock is free within
+     * {@link #freedWithin} of that acquire. A store needs this if it cannot tell an expired claim from one that was
+     * ended early.
      */
     public boolean quarantines() {
         return quarantines;
     }
 
     /**
-     * True if claims that wait in the store are served in the order of their arrival there. Waiters inside one client
-     * are always served in order; nothing orders waiters of two clients on a store that is not fair.
+     * Whether the store serves waiting claims in the order of their arrival. The waiters of one client are always
+     * served in order; those of different clients only on a fair store.
      */
     public boolean fair() {
         return fair;
     }
 
     /**
-     * True if each lease needs a claim of its own, and has its token: where something in the store can be compared with the
-     * claim itself, as a transaction of etcd with the holder's key. One that comes late must not pass in the next lease.
+     * Whether each lease needs its own claim, and so has that claim's token. Declare this if users can fence a write on
+     * the claim itself, as an etcd transaction does by comparing the holder's key. With a shared claim, a late write
+     * from one lease would pass during the next.
      *
-     * <p>Else a claim may serve up to four leases of one client {@linkplain dev.mortise.lock.DistributedLock in turn}, whose
-     * tokens are four times the claim's and the turn. So what is said here must not change while the store is in use: tokens
-     * of leases could become smaller.
+     * <p>Otherwise a claim may serve up to four leases of one client, as {@linkplain dev.mortise.lock.DistributedLock
+     * turns}. A lease's token is then four times the claim's token plus the turn's index. This flag must therefore
+     * never change for a store in use, or tokens could decrease.
      *
-     * <p>If the store is fair as well, whoever waits in the holder's client queues only 10 ms after the grant: a release that
-     * comes before asks for him {@linkplain LockBackend#release(Claim, Claim, java.util.function.Consumer) too}.
+     * <p>If the store is also fair, a waiter in the holder's client joins the store's queue only 10 ms after the grant.
+     * A release before that time {@linkplain LockBackend#release(Claim, Claim, java.util.function.Consumer) can acquire
+     * for the waiter} in the same request.
      */
     public boolean claimPerLease() {
         return claimPerLease;
     }
 
-    /** True if a claim lives on when its client closes or dies, until its lease ends: needed for a hand-over. */
+    /** Whether a claim lasts until the end of its lease even if its client closes or dies. A hand-over needs this. */
     public boolean outlivesClient() {
         return outlivesClient;
     }
@@ -133,12 +142,15 @@ public final class Guarantees {
         return Optional.ofNullable(whyNoHandover);
     }
 
-    /** True if the store keeps {@linkplain LockBackend#advance marks}: needed to run a job once per slot or interval. */
+    /**
+     * Whether the store keeps {@linkplain LockBackend#advance marks}. Running a job once per slot or interval needs
+     * them.
+     */
     public boolean marks() {
         return marks;
     }
 
-    /** True if the store can {@linkplain LockBackend#holders list} its held locks. */
+    /** Whether the store can {@linkplain LockBackend#holders list} its held locks. */
     public boolean lists() {
         return lists;
     }
@@ -151,8 +163,10 @@ public final class Guarantees {
                 + (outlivesClient ? ", outlives its client" : "");
     }
 
-    /** Collects a declaration; what is not false unless told
-     * otherwise must be said. */
+    /**
+     * Builds a declaration. The flags default to false. {@link #exclusionSurvives}, {@link #tokensSurvive},
+     * {@link #leases} and {@link #freedWithin} are required.
+     */
     public static final class Builder {
         private final Consistency consistency;
         private @Nullable Set<StoreEvent> exclusionSurvives;
@@ -183,7 +197,7 @@ public final class Guarantees {
             return this;
         }
 
-        /** The range and the unit of leases. */
+        /** Sets the range and the unit of lease lengths. */
         public Builder leases(Duration shortest, Duration longest, Duration granularity) {
             if (shortest.compareTo(Duration.ofMillis(1)) < 0 || longest.compareTo(shortest) < 0) {
                 throw new IllegalArgumentException("leases from " + shortest + " to " + longest);
@@ -197,7 +211,7 @@ public final class Guarantees {
             return this;
         }
 
-        /** A function from the lease to the time within which a claim ends by itself. */
+        /** Sets the function from a lease length to the time within which the store frees an unrenewed claim. */
         public Builder freedWithin(UnaryOperator<Duration> function) {
             freedWithin = Objects.requireNonNull(function, "function");
             return this;
@@ -239,7 +253,11 @@ public final class Guarantees {
             return this;
         }
 
-        /** The declaration; {@link IllegalStateException} if something was not said. */
+        /**
+         * Returns the declaration.
+         *
+         * @throws IllegalStateException if a required part is missing
+         */
         public Guarantees build() {
             return new Guarantees(this);
         }

@@ -5,7 +5,7 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Who held a lock when the store was asked: for people and logs, never for decisions. Immutable. */
+/** The holder of a lock at the time of a read. It is for operators and logs, not for decisions. Immutable. */
 public final class Holder {
     private final String owner;
     private final long token;
@@ -20,18 +20,18 @@ public final class Holder {
     }
 
     /**
-     * A holder.
+     * Creates a holder whose full lease length is unknown.
      *
-     * @param rest what is left of its lease by the store's clock
+     * @param rest the remaining time of its lease, by the store's clock
      */
     public static Holder of(String owner, long token, Duration rest) {
         return new Holder(owner, token, rest, null);
     }
 
     /**
-     * A holder whose full lease is known, which {@link dev.mortise.lock.LockClient#revoke} needs.
+     * Creates a holder whose full lease length is known, which {@link dev.mortise.lock.LockClient#revoke} needs.
      *
-     * @param lease at least the time that the holder may count on after any renewal
+     * @param lease at least the time for which the holder may rely on the lock after any renewal
      */
     public static Holder of(String owner, long token, Duration rest, Duration lease) {
         return new Holder(owner, token, rest, Objects.requireNonNull(lease, "lease"));
@@ -49,14 +49,15 @@ public final class Holder {
     }
 
     /**
-     * The claim's token. From {@link dev.mortise.lock.LockClient#holder} that of its lease; of another client's, which may
-     * have had {@linkplain dev.mortise.lock.DistributedLock turns} since, that of the first.
+     * The fencing token. A backend reports the claim's token. {@link dev.mortise.lock.LockClient#holder} reports the
+     * lease's token; for another client's claim it is that of the first {@linkplain dev.mortise.lock.DistributedLock
+     * turn}, because the store does not see later turns.
      */
     public long token() {
         return token;
     }
 
-    /** What was left of the lease, by the store's clock, if it is not renewed. */
+    /** The remaining time of the lease at the time of the read, by the store's clock. */
     public Duration rest() {
         return rest;
     }

@@ -8,133 +8,132 @@ import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /**
- * One store of locks, as one client sees it. Four methods make a backend: {@link #acquire}, {@link #renew},
- * {@link #release} and {@link #guarantees}; what is the same for all stores (deadlines, renewal, waiting lines, loss,
- * undoing) is done by {@link dev.mortise.lock.LockClient} and must not be done again here.
+ * One client's access to one lock store. Implement {@link #acquire}, {@link #renew}, {@link #release(Claim)},
+ * {@link #guarantees} and {@link #close}; the other methods are optional.
  *
- * <h2>What a backend must not do</h2>
- *
- * It does not renew by itself, does not retry an acquire whose outcome is unknown, does not tell callers of losses, and
- * does not decide by a clock of the client whether a claim is live. It has no notion of threads as owners.
+ * <p>{@link dev.mortise.lock.LockClient} implements deadlines, renewal, local queues, loss notification and cleanup for
+ * every store. A backend therefore does not renew by itself, notify holders of a loss, or bind claims to threads. It
+ * does not retry an acquire whose outcome is unknown, unless it can do so without creating a second claim.
  *
  * <h2>The contract</h2>
  *
- * <p><b>Threads.</b> Any method may be called by any thread at any time, also while another call runs. Every call ends
- * by itself: {@code acquire} within its patience plus the {@linkplain BackendContext#callTimeout() call timeout}, the
- * others within the call timeout, whatever the store does.
+ * <p><b>Threads.</b> Any thread may call any method at any time, concurrently with other calls. Whatever the store
+ * does, {@code acquire} returns within its patience plus the {@linkplain BackendContext#callTimeout() call timeout},
+ * and the other methods within the call timeout ({@link #holders} within it for each request).
  *
- * <p><b>Time.</b> No clock of the client reaches the store as a fact: leases travel as lengths, and the store's own
- * clock or session ends them. {@link Grant#since()} is a reading of {@link BackendContext#nanoTime()} taken <em>before
- * the send of the last request known to have started or restarted the lease</em>. Only the backend knows it: a wait, a
- * pooled lease or an aged session makes it older or younger than the call.
+ * <p><b>Time.</b> Send a lease to the store as a length, never as a time from the client's clock, and let the store's
+ * own clock or session end it. {@link Grant#since()} is a reading of {@link BackendContext#nanoTime()}, taken
+ * <em>before sending the last request that is known to have started or restarted the lease</em>. After a wait that is
+ * later than the start of the call, and with a shared lease or session it can be earlier.
  *
- * <p><b>Ends by itself.</b> A claim that is neither renewed nor released ends within
- * {@link Guarantees#freedWithin(java.time.Duration)} of its lease. Where several claims share a carrier that others
- * keep alive (a session, a pooled lease, a connection), the backend keeps a local end per claim, moved only by
- * {@code renew} of that very claim, and removes the claim itself at that end, again and again until the store has
- * acknowledged it, or else closes the carrier. One proof of life for a carrier proves no other key on it: those are
- * looked at too.
+ * <p><b>Expiry.</b> A claim that is neither renewed nor released must end within
+ * {@link Guarantees#freedWithin(java.time.Duration)}. Several claims may share a session, a pooled lease or a
+ * connection that the others keep alive. The backend then keeps a local expiry time for each claim, which only a
+ * {@code renew} of that claim extends. At that time it removes the claim, and retries until the store acknowledges, or
+ * else closes the shared session. A live session does not prove that each of its claims still exists, so a renewal
+ * checks every claim.
  *
- * <p><b>Names.</b> Any non-empty string without unpaired surrogates, up to 512 bytes of UTF-8, told apart by case. A
- * backend encodes them without collisions, or hashes them with at least 128 bits where the store's keys are short.
+ * <p><b>Names.</b> A name is any non-empty, case-sensitive string of up to 512 bytes of UTF-8, without unpaired
+ * surrogates. Encode names without collisions or, if the store's keys are short, hash them with at least 128 bits.
  *
- * <p><b>Tokens.</b> Positive, and below 2^61 where the store is not fair; unique per grant of a name; larger than that of every
- * grant of the name that was answered before the acquisition began. A token is handed out only when it is as durable as {@link
- * Guarantees#tokensSurvive()} says.
+ * <p><b>Tokens.</b> A token is positive and unique to one grant of a name. It is larger than the token of every grant
+ * of that name that was returned before this acquire began. Unless the backend declares
+ * {@link Guarantees#claimPerLease()}, tokens must be below 2^61, because the client multiplies them by four. (A client
+ * with a token epoch needs them below 2^54, or 2^56 with that flag.) Return a token only once it is as durable as
+ * {@link Guarantees#tokensSurvive()} declares.
  *
- * <p><b>Format.</b> The layout in the store is public and carries a version. Data of another version, or of another
- * strategy for the same names, is refused with both named, never mixed in silence.
+ * <p><b>Format.</b> The stored layout is public and has a version. Reject data of another version, or of another
+ * strategy for the same names, with an error that names both.
  *
- * <p><b>Errors.</b> "Somebody else holds it" is an answer, never an exception. No answer is a
- * {@link LockStoreException} that says which store, what was tried, what to do, and whether the request
- * {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}; it is never turned into an answer. A
- * client library's own resending is switched off for {@code acquire}, or makes its outcome unknown.
- * The exception also says whether the failure {@linkplain LockStoreException#isTransient() is transient}.
+ * <p><b>Errors.</b> A lock that another owner holds is a result, never an exception. A missing response is never turned
+ * into a result. It is a {@link LockStoreException} that names the store, the operation and the remedy, and says
+ * whether the request {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect} and whether the
+ * failure {@linkplain LockStoreException#isTransient() is transient}. Turn off the client library's own retries for
+ * {@code acquire}, or treat a retried request's outcome as unknown.
  */
 public interface LockBackend extends AutoCloseable {
 
-    /** What this store promises. Constant, and without I/O. */
+    /** Returns this store's guarantees. The result is constant, and the call does no I/O. */
     Guarantees guarantees();
 
     /**
      * Tries to make {@code claim} the one live claim of its name.
      *
-     * <p>With zero patience it does not wait for a release. A store that can tell of a release (a watch, a message, a
-     * queue) <em>may</em> block up to the patience; one that cannot returns {@link Attempt#held} at once, and the
-     * caller comes back. A place in a queue is no grant, and a notification is none by itself: after a wait the backend asks
-     * the store once more, or knows from what the store told it, in order and without a gap, that the claim is the live
-     * one. {@code since} is a reading from before the store began the lease, or last began it anew.
+     * <p>With zero patience, the call does not wait for a release. Otherwise a backend that gets release notifications
+     * <em>may</em> block for up to the patience. Any other backend returns {@link Attempt#held} at once, and the client
+     * retries. Neither a queue position nor a notification is a grant by itself. After a wait, the backend confirms the
+     * claim with another request, unless an ordered and gapless stream of notifications proves that the claim is live.
      *
-     * <p>{@code held} means that nothing of this owner is left in the store, queued or live.
+     * <p>{@code held} means that the store keeps nothing for this owner, queued or live.
      *
-     * <p>Sent again for an owner whose claim is live, it answers with the same token, and with either the full lease
-     * again from this call, or a lease no longer than what is left; never with a second token.
+     * <p>A repeated call for an owner whose claim is live returns the same token, never a second one. Its lease either
+     * restarts with this call, or is no longer than the remaining time.
      *
-     * <p>The caller never sends {@code acquire} for an owner after a {@code release} for it.
+     * <p>The client never calls {@code acquire} for an owner after a {@code release} for it.
      *
-     * @param claim the claim, with an owner that was made for this call
-     * @param patience how long to wait at most; zero or more. Very long values mean "for ever"
-     * @return a grant of this very claim, or {@code held}
-     * @throws InterruptedException if the thread was interrupted; the backend has then tried, for at most the call
-     *     timeout, to leave nothing behind, and the caller still releases
-     * @throws LockStoreException if the store gave no answer, or an answer that is neither yes nor no
+     * @param claim the claim, with an owner id that was created for this call
+     * @param patience the longest wait; zero or more. A very large value means no limit
+     * @return a grant of this claim, or {@code held}
+     * @throws InterruptedException if the thread was interrupted. The backend first tries, for at most the call
+     *     timeout, to remove the claim. The client releases it as well
+     * @throws LockStoreException if the store did not respond, or responded with an error
      */
     Attempt acquire(Claim claim, java.time.Duration patience) throws InterruptedException;
 
     /**
-     * Renews these grants, all of this backend, in as few requests as the store allows.
+     * Renews these grants, which all came from this backend, in as few requests as the store allows.
      *
-     * <p>Each grant comes back as <em>live</em> (for a full lease from its new {@code since}, with the same token), as
-     * <em>ended</em> (no claim of this owner is live and none ever will be; an ended claim is not revived), or in
-     * neither, which means unknown: it is asked for again until its deadline. A slow node or session must not hold up
-     * the answers of the others: one call per independent carrier, in parallel.
+     * <p>The result lists a grant as <em>live</em> if it lasts for a full lease from its new {@code since}, with the
+     * same token. It lists a grant as <em>ended</em> if this owner has no live claim and never will have; a renewal
+     * must not revive an ended claim. A grant in neither list is unknown, and the client retries it until its deadline.
+     * One slow server or session must not delay the results of the others, so send their requests in parallel.
      *
-     * @throws LockStoreException if nothing is known of any of them
+     * @throws LockStoreException if the outcome is unknown for every grant
      */
     Renewal renew(Collection<Grant> grants);
 
     /**
-     * Ends this owner's claim, live or queued, and no other's. Idempotent. Works as well for an acquire whose answer
-     * never came; where a claim lives in a connection, that connection is closed, and what it left is cleared for this
-     * owner over another.
+     * Ends this owner's claim, whether live or queued, and never another owner's. Idempotent. It must also work after
+     * an acquire that got no response. If that claim is bound to a connection, close the connection and remove the
+     * owner's remaining data over another one.
      *
-     * <p>An acquire that is still under way may take effect after its release (a <em>ghost</em>). Where the store
-     * allows, release therefore goes over the acquire's own connection, or after that is closed.
+     * <p>An acquire that is still in flight could take effect after its release. Where the store allows, send the
+     * release over the acquire's own connection, or after that connection is closed.
      *
      * @return true only if this call ended a live grant
-     * @throws LockStoreException if the store did not acknowledge; the caller repeats it
+     * @throws LockStoreException if the store did not acknowledge the release; the client retries it
      */
     boolean release(Claim claim);
 
     /**
-     * The same as {@link #release(Claim)}, and then, where the store can do both in one request, an acquire of
-     * {@code next}, of the same name, without patience: for somebody else of this client who waits, so that the lock goes
-     * from one to the other in one round trip. It is as well for a backend not to: where clients elsewhere wait for the
-     * name, they would never get it.
+     * As {@link #release(Claim)}, but may also acquire {@code next} without patience, if the store can do both in one
+     * request. {@code next} is the claim of another waiter in this client, for the same name, so the hand-off takes one
+     * round trip. If other clients are waiting, release without acquiring, or they would starve.
      *
-     * <p>What the acquire brought is given to {@code passed}, at most once, on the calling thread, before this returns or
-     * throws. If it was not called, nothing of {@code next} is in the store or on its way, unless this throws what
-     * {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}, for which the caller releases it.
+     * <p>Give the result of the acquire to {@code passed} at most once, on the calling thread, before this method
+     * returns or throws. If {@code passed} is not called, {@code next} must not be in the store or in flight. The
+     * exception is a failure that {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}, after
+     * which the client releases {@code next}.
      *
-     * @return as {@link #release(Claim)}, of {@code claim}
-     * @throws LockStoreException as {@link #release(Claim)}, of {@code claim}
+     * @return the result of {@link #release(Claim)} for {@code claim}
+     * @throws LockStoreException as {@link #release(Claim)} does for {@code claim}
      */
     default boolean release(Claim claim, Claim next, Consumer<Attempt> passed) {
         return release(claim);
     }
 
     /**
-     * Lets {@code heir} take the place of {@code held} in one atomic step: if {@code held} is live, by owner and token,
-     * the heir gets the lock for its own lease with a new, larger token, ahead of every waiter. From then on the former
-     * owner's renew and release no longer touch it.
+     * Replaces {@code held} with {@code heir} in one atomic step. If the owner and token of {@code held} are live, the
+     * heir gets the lock ahead of every waiter, with its own lease and a new, larger token. After that, a renewal or
+     * release by the former owner has no effect on the lock.
      *
-     * <p>Idempotent per heir: a heir that already took over gets its token again, with its lease anew. A second heir
-     * gets empty, and so does one that comes after the end of {@code held}. After an unknown outcome the caller asks
-     * again with the same heir.
+     * <p>The call is idempotent per heir: one that has already taken over gets the same token again, and its lease
+     * restarts. After an unknown outcome, the client retries with the same heir.
      *
-     * <p>Only called where {@link Guarantees#outlivesClient()}; a backend that declares it overrides this.
+     * <p>The client calls this only if the backend declares {@link Guarantees#outlivesClient()}.
      *
-     * @throws LockStoreException if the store gave no answer
+     * @return the heir's grant, or empty if {@code held} has ended or another heir has replaced it
+     * @throws LockStoreException if the store did not respond
      */
     default Optional<Grant> adopt(Grant held, Claim heir) {
         throw new IllegalStateException(
@@ -144,14 +143,13 @@ public interface LockBackend extends AutoCloseable {
     /**
      * Tells the backend that this client will never renew or release the grant, because it has become a ticket. The
      * backend frees what it keeps locally for the claim, such as a session. The claim must stay in the store for its
-     * lease, ready for {@link #adopt}, and then end by itself, whatever else this client holds or renews and whether or
-     * not it closes. Nobody counts on the claim any more, so it needs no {@linkplain Guarantees#quarantines()
-     * quarantine}.
+     * lease, ready for {@link #adopt}, and then expire, whatever else this client holds or renews and whether or not it
+     * closes. No holder relies on the claim any more, so it needs no {@linkplain Guarantees#quarantines() quarantine}.
      *
-     * <p>Called once, directly after a confirmed {@code renew} or {@code adopt}, and only where {@link
-     * Guarantees#outlivesClient()}.
+     * <p>The client calls this once, directly after a confirmed {@code renew} or {@code adopt}, and only if the backend
+     * declares {@link Guarantees#outlivesClient()}.
      *
-     * @throws LockStoreException if the claim could not be left in that state; the caller then releases it
+     * @throws LockStoreException if the claim could not be left in that state; the client then releases it
      */
     default void detached(Grant grant) {}
 
@@ -160,16 +158,18 @@ public interface LockBackend extends AutoCloseable {
      * {@code to}. A mark is a persistent number, independent of the lock of that name. It is 0 until it is first set,
      * never expires, and survives the events of {@link Guarantees#exclusionSurvives()}, except data loss.
      *
-     * <p>Idempotent per owner: the owner that last set the mark gets empty again, and changes nothing. {@code from = -1}
-     * only reads. {@code from = Long.MAX_VALUE} resets, and the backend must not resend it.
+     * <p>The call is idempotent per owner: the owner that last set the mark gets empty again, and changes nothing.
+     * {@code from = -1} only reads. {@code from = Long.MAX_VALUE} resets, and the backend must not resend it.
      *
-     * <p>Only called where {@link Guarantees#marks()}. The caller normally holds the lock. Of simultaneous calls from the
-     * same mark at most one succeeds; a store without a single order of writes may refuse them all.
+     * <p>The client calls this only if the backend declares {@link Guarantees#marks()}, and normally holds the lock. Of
+     * simultaneous calls from the same mark at most one succeeds; a store without a single order of writes may refuse
+     * them all.
      *
-     * @param by a name of at most 500 bytes, and an owner made for this call and its retries; the lease is not used
+     * @param by a name of at most 500 bytes, and an owner id that was created for this call and its retries; the lease
+     *     is not used
      * @param to positive and below 2^53
-     * @return empty if this owner set the mark; else the mark
-     * @throws LockStoreException if the store gave no answer
+     * @return empty if this owner set the mark; otherwise the mark
+     * @throws LockStoreException if the store did not respond
      */
     default OptionalLong advance(Claim by, long from, long to) {
         throw new IllegalStateException(
@@ -177,16 +177,17 @@ public interface LockBackend extends AutoCloseable {
     }
 
     /**
-     * The held locks whose names start with {@code prefix}, by name and in any order. For people and logs: it is not a
-     * snapshot. If fewer than {@code limit} are returned, they include every such lock that was held throughout the call,
-     * unless servers fail or data moves between them meanwhile.
-     * Waiters, marks and ended claims are never included.
+     * Returns the held locks whose names start with {@code prefix}, keyed by name and in any order. The result is for
+     * operators and logs, and need not be an atomic snapshot. If it has fewer than {@code limit} entries, it includes
+     * every such lock that was held throughout the call, unless servers fail or data moves between them meanwhile. It
+     * never includes waiters, marks or ended claims.
      *
-     * <p>Only called where {@link Guarantees#lists()}. The call timeout applies to each request, not to the whole call.
+     * <p>The client calls this only if the backend declares {@link Guarantees#lists()}. The call timeout applies to
+     * each request, not to the whole call.
      *
-     * @param prefix literal text, compared by case; empty for all locks
+     * @param prefix literal, case-sensitive text; empty for all locks
      * @param limit positive; the most entries to return
-     * @throws LockStoreException if the store gave no answer
+     * @throws LockStoreException if the store did not respond
      */
     default Map<String, Holder> holders(String prefix, int limit) {
         throw new IllegalStateException(
@@ -194,18 +195,19 @@ public interface LockBackend extends AutoCloseable {
     }
 
     /**
-     * Who holds the name now, for people and logs, never for decisions: it can be out of date when it arrives.
+     * Returns the current holder of the name, or empty if the lock is free. The result can be out of date when it
+     * arrives. The default implementation always returns empty; checking a ticket and revoking a lock need a real one.
      *
-     * @throws LockStoreException if the store gave no answer
+     * @throws LockStoreException if the store did not respond
      */
     default Optional<Holder> holder(String name) {
         return Optional.empty();
     }
 
     /**
-     * Gives back connections and threads, and ends calls that still wait, which then throw. Idempotent. Does not
-     * release claims: the caller has done so for those that it knew of, and the others end by themselves. A call that
-     * comes later throws {@link LockStoreException} and has no effect.
+     * Closes the connections and stops the threads. Calls that are still waiting throw. Idempotent. It does not release
+     * claims: the client has released those that it knows of, and the others expire. A later call throws
+     * {@link LockStoreException} and has no effect.
      */
     @Override
     void close();

@@ -9,9 +9,9 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One option of a store: its name, its type, its default and one sentence. Immutable.
+ * One option of a store: its name, type, default and description. Immutable.
  *
- * <p>Options have the same names everywhere: {@code ?k=v} in a URI, the map of {@code LockClient.connect}, and
+ * <p>An option has the same name everywhere: as {@code ?k=v} in a URI, in the map of {@code LockClient.connect}, and as
  * {@code -o k=v} on the command line.
  */
 public final class Option<T> {
@@ -37,17 +37,17 @@ public final class Option<T> {
         this.parser = parser;
     }
 
-    /** Any text. */
+    /** Declares an option that accepts any text. */
     public static Option<String> text(String name, String fallback, String sentence) {
         return new Option<>(name, "text", fallback, sentence, false, text -> text);
     }
 
-    /** Any text, never shown in a message. */
+    /** Declares a text option whose value never appears in a message. */
     public static Option<String> secret(String name, String sentence) {
         return new Option<>(name, "secret", "", sentence, true, text -> text);
     }
 
-    /** One of these words, in any case. */
+    /** Declares an option that accepts one of these words, in any letter case. */
     public static Option<String> choice(String name, String fallback, List<String> words, String sentence) {
         return new Option<>(
                 name,
@@ -63,7 +63,7 @@ public final class Option<T> {
                                 .orElse(null));
     }
 
-    /** {@code true} or {@code false}; also yes, no, on, off, 1 and 0, in any case. */
+    /** Declares a boolean option. It accepts true, false, yes, no, on, off, 1 and 0, in any letter case. */
     public static Option<Boolean> flag(String name, boolean fallback, String sentence) {
         return new Option<>(
                 name, "true|false", String.valueOf(fallback), sentence, false, text -> switch (text.toLowerCase(
@@ -74,7 +74,7 @@ public final class Option<T> {
                 });
     }
 
-    /** A whole number within these bounds. */
+    /** Declares an integer option with these inclusive bounds. */
     public static Option<Integer> number(String name, int fallback, int least, int most, String sentence) {
         return new Option<>(name, least + ".." + most, String.valueOf(fallback), sentence, false, text -> {
             try {
@@ -86,7 +86,10 @@ public final class Option<T> {
         });
     }
 
-    /** A length of time, such as {@code 500ms}, {@code 1m30s}, {@code 1.5h}, {@code PT30S} or {@code 0}. */
+    /**
+     * Declares a duration option, with values such as {@code 500ms}, {@code 1m30s}, {@code 1.5h}, {@code PT30S} or
+     * {@code 0}.
+     */
     public static Option<Duration> duration(String name, String fallback, String sentence) {
         return new Option<>(name, "duration", fallback, sentence, false, Durations::parse);
     }
@@ -95,26 +98,26 @@ public final class Option<T> {
         return name;
     }
 
-    /** The type, for people: {@code text}, {@code 1..100}, {@code true|false}, … */
+    /** The type as help texts show it, such as {@code text}, {@code 1..100} or {@code true|false}. */
     public String type() {
         return type;
     }
 
-    /** The default as one would write it; empty for none. */
+    /** The default value as text; empty if there is none. */
     public String fallback() {
         return fallback;
     }
 
-    /** What it does, in one sentence. */
+    /** The option's description, in one sentence. */
     public String sentence() {
         return sentence;
     }
 
     /**
-     * The value that this text stands for.
+     * Parses a value of this option.
      *
-     * @throws IllegalArgumentException if it stands for none; names the option, the type and, unless it is a secret,
-     *     the text
+     * @throws IllegalArgumentException if the text is invalid; the message names the option, its type and, unless it is
+     *     a secret, the text
      */
     public T parse(String text) {
         T value = parser.parse(secret || type.equals("text") ? text : UriText.strip(text));

@@ -14,7 +14,10 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Stream;
 
-/** The stores on the class path or module path. A provider that fails to load is named, and does not hide the others. */
+/**
+ * The backend providers on the class path or module path. One that fails to load is reported, and does not hide the
+ * others.
+ */
 public final class Providers {
     private final List<BackendProvider> loaded;
     private final List<String> failed;
@@ -37,7 +40,7 @@ public final class Providers {
         byScheme.putAll(seen);
     }
 
-    /** Looks with the class loader of the calling thread, then with Mortise's own. */
+    /** Finds the providers with the calling thread's context class loader, and then with Mortise's own. */
     public static Providers find() {
         Set<Class<?>> seen = new HashSet<>();
         List<BackendProvider> loaded = new ArrayList<>();
@@ -63,16 +66,16 @@ public final class Providers {
                     add(provider, loaded, failed);
                 }
             } catch (ServiceConfigurationError e) {
-                // The iterator goes on behind the broken one.
+                // The iterator continues after a broken provider.
                 failed.add(e.getMessage() + (e.getCause() == null ? "" : " (" + e.getCause() + ")"));
             } catch (LinkageError e) {
-                // Of a class that the provider extends; the loader does not tell of which provider.
+                // A provider's superclass is missing, and the loader does not say which provider it is.
                 failed.add("a provider (" + e + ")");
             }
         }
     }
 
-    /** Asks once for what is asked later, which fails first where a driver or a method of this interface is missing. */
+    /** Calls the provider's methods once, so that a missing driver or an outdated provider fails here and not later. */
     private static void add(BackendProvider provider, List<BackendProvider> loaded, Set<String> failed) {
         try {
             Objects.requireNonNull(provider.schemes(), "schemes");
@@ -93,9 +96,10 @@ public final class Providers {
     }
 
     /**
-     * The provider of this scheme.
+     * Returns the provider of this scheme.
      *
-     * @throws IllegalArgumentException if there is none; lists those found, and the module to add
+     * @throws IllegalArgumentException if there is none; the message lists the known schemes and names the module to
+     *     add
      */
     public BackendProvider of(String scheme) {
         BackendProvider provider = byScheme.get(scheme);
@@ -123,8 +127,8 @@ public final class Providers {
     /**
      * Checks the options and connects.
      *
-     * @param own options that the caller uses itself: known, but not passed on
-     * @throws IllegalArgumentException for an unknown scheme or option, or a value of the wrong type; lists those known
+     * @param own options that the caller reads itself; they are accepted, but not passed to the provider
+     * @throws IllegalArgumentException for an unknown scheme or option, or a value of the wrong type
      * @throws dev.mortise.lock.LockStoreException if the store cannot be used
      */
     public LockBackend open(StoreUri uri, List<Option<?>> own, BackendContext context) {

@@ -3,7 +3,9 @@ package dev.mortise.lock.spi;
 import java.util.Collection;
 import java.util.List;
 
-/** The answer to a renewal: which grants are live, and which have ended. A grant in neither is unknown. Immutable. */
+/**
+ * The result of a renewal: the grants that are live, and those that have ended. Any other grant is unknown. Immutable.
+ */
 public final class Renewal {
     private final List<Grant> live;
     private final List<Grant> ended;
@@ -14,10 +16,10 @@ public final class Renewal {
     }
 
     /**
-     * An answer.
+     * Creates a result.
      *
-     * @param live grants made by {@link Grant#renewed}, each live for its full lease from its new {@code since}
-     * @param ended grants as they were passed in, with no live claim now or ever
+     * @param live grants from {@link Grant#renewed}, each live for its full lease from its new {@code since}
+     * @param ended grants as they were passed in, whose claims are not live and never will be
      */
     public static Renewal of(Collection<Grant> live, Collection<Grant> ended) {
         return new Renewal(live, ended);

@@ -1,6 +1,6 @@
 package dev.mortise.lock.spi;
 
-/** What can befall a store or a holder. A backend declares which of these exclusion and tokens survive. */
+/** An event in a store or a client. A backend declares which of these its exclusion and its tokens survive. */
 public enum StoreEvent {
     /** A claim is released, or its lease ends. */
     RELEASE_AND_EXPIRY,

@@ -19,14 +19,15 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a store is: {@code scheme://[user[:password]@]host[:port][,host[:port]…][/path][?option=value&…]}. Immutable.
+ * The address of a store: {@code scheme://[user[:password]@]host[:port][,host[:port]…][/path][?option=value&…]}.
+ * Immutable.
  *
- * <p>Parsed by hand, because {@link java.net.URI} knows no list of hosts, takes no underscore in a host's name, and puts
- * the password into its exception. User, password, path and options are percent-encoded UTF-8; of the characters with a
- * meaning here ({@code % @ : / ? # & = ,}) those that stand for themselves must be encoded. A message of this class
- * names the character to encode and never shows the value.
+ * <p>User, password, path and options are percent-encoded UTF-8. Any of the characters {@code % @ : / ? # & = ,} must
+ * be encoded where it is not meant as a separator. An error message names the character to encode, and never shows the
+ * value. {@link java.net.URI} is not used, because it supports neither host lists nor underscores in host names, and
+ * its exceptions contain the password.
  *
- * <p>A URL that starts with {@code jdbc:} is kept as it is, for the driver; its scheme includes the database, as in
+ * <p>A URL that starts with {@code jdbc:} is kept unchanged for the driver. Its scheme includes the database, as in
  * {@code jdbc:sqlite}, and its options come only from the map.
  */
 public final class StoreUri {
@@ -90,12 +91,11 @@ public final class StoreUri {
     }
 
     /**
-     * Reads a URI, with more options beside it.
+     * Parses a URI and additional options.
      *
      * @param uri the URI
-     * @param more options by name, as {@code ?name=value} would give; {@code user} and {@code password} stand for those
-     *     of the URI
-     * @throws IllegalArgumentException if the URI cannot be read, or something is given twice; shows no secret
+     * @param more options by name, as if given as {@code ?name=value}; {@code user} and {@code password} set the login
+     * @throws IllegalArgumentException if the URI is invalid, or an option is given twice; the message shows no secret
      */
     public static StoreUri parse(String uri, Map<String, String> more) {
         uri = UriText.strip(Objects.requireNonNull(uri, "uri"));
@@ -129,7 +129,7 @@ public final class StoreUri {
         String authority = rest.substring(0, authorityEnd);
         int at = authority.indexOf('@');
         if (rest.indexOf('@', at + 1) >= 0) {
-            // Either a second @ in user or password, or one of / and ? in there ended the authority too early.
+            // The login has a second @, or a / or ? in it ended the authority early.
             throw bad(at >= 0 ? must('@') : must('@') + ", and before it " + must('/') + " and " + must('?'));
         }
         if (at >= 0) {
@@ -159,7 +159,7 @@ public final class StoreUri {
                 }
                 String name = decode(UriText.strip(pair.substring(0, equals)), "option's name");
                 String written = pair.substring(equals + 1);
-                // After a password, the name may be its rest.
+                // A name after a password may be the rest of that password, so errors do not show it.
                 String value = decode(
                         UriText.isSecret(name) ? written : UriText.strip(written),
                         afterSecret ? "options" : "option " + Claim.printable(name));
@@ -194,7 +194,7 @@ public final class StoreUri {
                 port = port(part.substring(colon + 1), number);
             }
             if (!HOST.matcher(name).matches()) {
-                // Not shown: a password with an unencoded character can end up here.
+                // The host is not shown, because a password with an unencoded character can end up here.
                 throw bad("host " + number + " is not a name, an IPv4 address or an [IPv6 address]");
             }
             hosts.add(new Host(bracket < 0 ? name : name.substring(1, bracket).replace("%25", "%"), port));
@@ -247,7 +247,7 @@ public final class StoreUri {
                     .decode(ByteBuffer.wrap(bytes.toByteArray()))
                     .toString();
         } catch (CharacterCodingException e) {
-            // Without the cause: nothing of the value may show.
+            // The cause is dropped, so that no part of the value can appear in a log.
             throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is not meant as percent-encoding, "
                     + must('%'));
         }
@@ -287,7 +287,7 @@ public final class StoreUri {
         return Optional.ofNullable(user);
     }
 
-    /** A secret. */
+    /** The password. Do not log it. */
     public Optional<String> password() {
         return Optional.ofNullable(password);
     }
@@ -330,7 +330,7 @@ public final class StoreUri {
         return option.parse(options.getOrDefault(option.name(), option.fallback()));
     }
 
-    /** The URI as it was given. It may hold a secret: for the driver's eyes only. */
+    /** The URI as it was given, for a driver. It may contain a secret, so do not log it. */
     public String verbatim() {
         return verbatim;
     }
@@ -344,7 +344,10 @@ public final class StoreUri {
         return new StoreUri(scheme, user, password, hosts, path, fewer, verbatim, secretSources);
     }
 
-    /** For people and logs: without user, password and options; a JDBC URL ends before its first {@code ?} or {@code ;}. */
+    /**
+     * Returns the URI without user, password and options, for messages. A JDBC URL ends before its first {@code ?} or
+     * {@code ;}.
+     */
     @Override
     public String toString() {
         if (scheme.startsWith("jdbc:")) {
@@ -352,8 +355,8 @@ public final class StoreUri {
             if (scheme.equals("jdbc:sqlite")) {
                 return shown;
             }
-            // What stands before an @ may be a password, and a password may hold the ? that seemed to end the URL.
-            // Drivers that know other forms write (password=...) or :password=... into the URL proper.
+            // Text before an @ may be a password, and that password may contain the ? that seemed to end the URL. Some
+            // drivers also accept (password=...) or :password=... before the options.
             int at = verbatim.lastIndexOf('@');
             boolean hostFollows = verbatim.startsWith("://", scheme.length());
             if (firstOf(shown, "=(") < shown.length() || at >= shown.length() || (at >= 0 && !hostFollows)) {

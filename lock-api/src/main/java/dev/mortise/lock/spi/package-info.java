@@ -1,8 +1,8 @@
 /**
- * For authors of stores: the small interface that a store implements, and what goes in and out of it.
+ * The interface that a backend implements, and its value types.
  *
- * <p>Start with {@link dev.mortise.lock.spi.LockBackend}, whose comment is the whole contract. Users of locks need
- * nothing from here.
+ * <p>Start with {@link dev.mortise.lock.spi.LockBackend}, whose Javadoc is the contract. Applications need only
+ * {@link dev.mortise.lock.spi.Guarantees} and {@link dev.mortise.lock.spi.Holder} from this package.
  */
 @NullMarked
 package dev.mortise.lock.spi;

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** What a backend answers: {@link Attempt}, {@link Renewal}, {@link Holder}, and the {@link BackendContext} it gets. */
+/** Tests the SPI's value types: {@link Attempt}, {@link Renewal}, {@link Holder} and {@link BackendContext}. */
 class AnswersTest {
     private static final Duration SECOND = Duration.ofSeconds(1);
     private static final Grant GRANT = Claim.of("n", "o", SECOND).granted(SECOND, 1, 0);
@@ -25,7 +25,7 @@ class AnswersTest {
         assertThatThrownBy(() -> Attempt.granted(null)).isInstanceOf(NullPointerException.class);
     }
 
-    /** A pause of zero would make a loop that never rests. */
+    /** A pause of zero would cause a busy loop. */
     @Test
     void aPauseIsPositive() {
         for (Duration bad : List.of(Duration.ZERO, Duration.ofNanos(-1))) {
@@ -34,7 +34,7 @@ class AnswersTest {
         }
     }
 
-    /** By the time that the store answers, the holder's lease may be over. */
+    /** The holder's lease may have ended by the time the store responds. */
     @Test
     void aRestThatIsOverIsZero() {
         assertThat(Attempt.held(SECOND, Duration.ofSeconds(-5)).rest()).contains(Duration.ZERO);

@@ -3,11 +3,11 @@ package dev.mortise.lock.spi;
 import java.util.List;
 import java.util.Map;
 
-/** Modules that are on the class path and of no use, each in its own way. */
+/** Providers that fail to load, each in a different way. */
 public final class BrokenProviders {
     private BrokenProviders() {}
 
-    /** What all of them have in common, were they to load. */
+    /** The working parts that the broken providers share. */
     public abstract static class Base implements BackendProvider {
         protected Base() {}
 
@@ -41,29 +41,29 @@ public final class BrokenProviders {
         public StaticInit() {}
     }
 
-    /** Has no constructor without parameters. */
+    /** It has no constructor without parameters. */
     public static final class Parameter extends Base {
         public Parameter(String parameter) {
             super();
         }
     }
 
-    /** Not a provider at all. */
+    /** It does not implement the provider interface. */
     public static final class Stranger {
         public Stranger() {}
     }
 
-    /** Extends a class that may be missing. */
+    /** A superclass that a test hides from the class loader. */
     public static class Parent extends Base {
         public Parent() {}
     }
 
-    /** Extends it. */
+    /** It fails to load when {@link Parent} is hidden. */
     public static final class Orphan extends Parent {
         public Orphan() {}
     }
 
-    /** A driver that may be missing. */
+    /** A driver that a test hides from the class loader. */
     public static final class Driver {
         private Driver() {}
 
@@ -72,7 +72,7 @@ public final class BrokenProviders {
         }
     }
 
-    /** Needs the driver to say what its options are. */
+    /** It needs {@link Driver} to list its options. */
     public static final class NeedsDriver extends Base {
         public NeedsDriver() {}
 
@@ -82,7 +82,7 @@ public final class BrokenProviders {
         }
     }
 
-    /** Throws when asked for its schemes. */
+    /** Its {@code schemes} method throws. */
     public static final class Schemes extends Base {
         public Schemes() {}
 
@@ -92,7 +92,7 @@ public final class BrokenProviders {
         }
     }
 
-    /** Compiled against an interface that had another method. */
+    /** It behaves as if it were compiled against an older interface. */
     public static final class Outdated extends Base {
         public Outdated() {}
 

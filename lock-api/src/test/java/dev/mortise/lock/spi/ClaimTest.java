@@ -63,7 +63,7 @@ class ClaimTest {
                 "x".repeat(513), "ß".repeat(256) + "x", "\ud83d\ude00".repeat(129), "x\ud83d\ude00".repeat(1 << 20));
     }
 
-    /** However long it is, the message stays short. */
+    /** The message stays short, however long the name is. */
     @ParameterizedTest
     @MethodSource("longNames")
     void aNameOfMoreThan512BytesIsRefusedWithItsLength(String name) {
@@ -103,7 +103,7 @@ class ClaimTest {
         return Arbitraries.strings().ofMaxLength(600);
     }
 
-    /** A name is what UTF-8 can hold and give back, in 1 to 512 bytes; a refusal is printable. */
+    /** A valid name survives a UTF-8 round trip and has 1 to 512 bytes. The error for any other is printable. */
     @Property
     void aNameIsWhatSurvivesUtf8In512Bytes(@ForAll("anyText") String text) {
         byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
@@ -151,7 +151,7 @@ class ClaimTest {
         }
     }
 
-    /** The lease is no part of a claim's identity; case is. */
+    /** Equality ignores the lease length, and is case-sensitive. */
     @Property
     void claimsAreEqualWhenNameAndOwnerAre(
             @ForAll @StringLength(min = 1, max = 1) String a, @ForAll @StringLength(min = 1, max = 1) String b) {
@@ -207,7 +207,7 @@ class ClaimTest {
                 .hasMessageContaining("token must be positive");
     }
 
-    /** A store may grant less than was asked for, down to nothing, but not less than that. */
+    /** A store may grant a shorter lease than was requested, down to zero. */
     @Test
     void aGrantsLeaseIsNotNegative() {
         Claim claim = Claim.of("n", "o", LEASE);

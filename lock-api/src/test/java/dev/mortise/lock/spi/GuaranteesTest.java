@@ -51,7 +51,7 @@ class GuaranteesTest {
         assertThat(g.toString()).doesNotContain("fair", "outlives");
     }
 
-    /** An omission is not a promise of nothing: the author must have thought about it. */
+    /** These parts have no default, so that a backend's author must decide each of them. */
     @Test
     void whatIsNotDeclaredIsAskedForByName() {
         Guarantees.Builder builder = Guarantees.builder(Consistency.QUORUM);
@@ -88,7 +88,7 @@ class GuaranteesTest {
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
-    /** A later use of the builder does not reach into what was built. */
+    /** Later changes to the builder do not affect a built declaration. */
     @Test
     void aDeclarationDoesNotChange() {
         Guarantees.Builder builder = whole();

@@ -59,7 +59,7 @@ class OptionTest {
                 .hasMessageEndingWith(Claim.printable(text));
     }
 
-    /** Too large for a Duration is a bad value like any other, not an arithmetic error. */
+    /** An overflow is reported as an invalid value, not as an arithmetic error. */
     @ParameterizedTest
     @ValueSource(
             strings = {

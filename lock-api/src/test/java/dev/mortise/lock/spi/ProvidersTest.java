@@ -16,7 +16,7 @@ class ProvidersTest {
     private static final String GOOD = TestProviders.Strengths.class.getName();
     private static final String BROKEN = BrokenProviders.class.getName() + "$";
 
-    /** A provider that cannot be used is named, with the reason, and those before and behind it are found. */
+    /** A broken provider is reported with its reason, and providers listed before or after it are still found. */
     @ParameterizedTest
     @ValueSource(strings = {"Constructor", "StaticInit", "Parameter", "Stranger", "Schemes", "Outdated"})
     void aBrokenProviderIsNamedAndHidesNoOther(String broken) {
@@ -39,7 +39,7 @@ class ProvidersTest {
                 .hasMessageContaining(BROKEN + broken);
     }
 
-    /** The reason is told: what the constructor or the initializer threw. */
+    /** The report includes the exception that the provider threw. */
     @Test
     void theReasonOfAFailureIsTold() {
         try (TestProviders all = TestProviders.without(Set.of(), BROKEN + "Constructor", BROKEN + "Schemes")) {
@@ -49,7 +49,7 @@ class ProvidersTest {
         }
     }
 
-    /** A name in a services file without a class behind it. */
+    /** The services file names a class that does not exist. */
     @Test
     void aMissingProviderIsNamedAndHidesNoOther() {
         try (TestProviders all = TestProviders.without(Set.of(), "com.example.Gone", GOOD)) {
@@ -59,7 +59,6 @@ class ProvidersTest {
         }
     }
 
-    /** A provider whose driver is not on the class path. */
     @Test
     void aProviderWithoutItsDriverIsNamedWithTheDriverAndHidesNoOther() {
         Set<String> missing = Set.of(BROKEN + "Driver");
@@ -75,7 +74,7 @@ class ProvidersTest {
         }
     }
 
-    /** The class loader tells of the class that is missing, not of the provider. */
+    /** The class loader's error names the missing class, not the provider. */
     @Test
     void aProviderWithoutItsSuperclassHidesNoOther() {
         Set<String> missing = Set.of(BROKEN + "Parent");
@@ -90,7 +89,7 @@ class ProvidersTest {
         }
     }
 
-    /** Every failure is listed, once, although two class loaders are asked. */
+    /** Two class loaders are searched, and both see each failure. */
     @Test
     void everyFailureIsListedOnce() {
         String[] names = {BROKEN + "Constructor", GOOD, BROKEN + "StaticInit", "com.example.Gone", BROKEN + "Schemes"};

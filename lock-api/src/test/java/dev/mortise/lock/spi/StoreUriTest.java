@@ -38,7 +38,7 @@ class StoreUriTest {
         return StoreUri.parse(uri, Map.of());
     }
 
-    /** All but letters and digits encoded. */
+    /** Percent-encodes everything except ASCII letters and digits. */
     private static String encodeAll(String text, boolean upper) {
         StringBuilder out = new StringBuilder();
         for (byte b : text.getBytes(StandardCharsets.UTF_8)) {
@@ -51,7 +51,7 @@ class StoreUriTest {
         return out.toString();
     }
 
-    /** Only those characters encoded that have a meaning, and white space. */
+    /** Percent-encodes only the separators and white space. */
     private static String encodeSpecial(String text) {
         StringBuilder out = new StringBuilder();
         text.codePoints()
@@ -72,7 +72,7 @@ class StoreUriTest {
         return Arbitraries.strings().withCharRange(' ', '~').ofMinLength(1).ofMaxLength(40);
     }
 
-    /** Any text but unpaired surrogates, and full of the characters that hurt. */
+    /** Generates text without unpaired surrogates, with many separator characters. */
     @Provide
     Arbitrary<String> texts() {
         Arbitrary<Integer> any = Arbitraries.integers()
@@ -127,7 +127,7 @@ class StoreUriTest {
         assertRoundTrip(text);
     }
 
-    /** Given beside the URI, nothing needs an encoding. */
+    /** Options from the map need no percent-encoding. */
     @Property
     void optionsBesideTheUriAreTakenAsTheyAre(@ForAll("texts") String text) {
         StoreUri uri = StoreUri.parse("redis://host", Map.of("user", text, "password", text, "x" + text, text));
@@ -137,7 +137,7 @@ class StoreUriTest {
         assertThat(uri).hasToString("redis://host");
     }
 
-    /** All that is ever said of a URI whose password is not encoded. That it is a fixed set shows that it tells nothing. */
+    /** All error messages for an unencoded password. Because the set is fixed, no message can reveal the password. */
     private static final Set<String> SAYINGS = sayings();
 
     private static Set<String> sayings() {
@@ -195,7 +195,7 @@ class StoreUriTest {
         assertReadOrRefusedWithAdvice(password);
     }
 
-    /** No part of a password of four characters or more is in any text that comes of its URI. */
+    /** No four consecutive characters of a password appear in any text that is derived from its URI. */
     @ParameterizedTest
     @MethodSource("printable")
     void noPartOfAPasswordIsEverShown(String character) {
@@ -226,7 +226,7 @@ class StoreUriTest {
                 assertThat(e).hasNoCause();
                 said = e.toString();
             }
-            // What stands behind a ? or & is read as an option of its own, whose name may be shown.
+            // Text after an & is read as another option, whose name may be shown.
             String parts = uri.contains("password=") ? password.replace('&', ' ') : password;
             for (int i = 0; i + 4 <= parts.length(); i++) {
                 assertThat(said).as(uri).doesNotContain(parts.substring(i, i + 4));
@@ -391,7 +391,7 @@ class StoreUriTest {
         assertRefused(uri, reason);
     }
 
-    /** Half a character is not turned into a question mark. */
+    /** An unpaired surrogate must not be replaced by a question mark. */
     @ParameterizedTest
     @ValueSource(strings = {"\ud800", "%41\udc00", "a\ud83d"})
     void anUnpairedSurrogateIsRefused(String text) {
@@ -422,7 +422,7 @@ class StoreUriTest {
         assertThat(both.options()).containsOnly(Map.entry("a", "1"), Map.entry("b", "2"));
     }
 
-    /** Whatever one types: a URI, or an IllegalArgumentException. */
+    /** Any input either parses or throws IllegalArgumentException. */
     @Property
     void anyTextIsReadOrRefused(@ForAll("texts") String text, @ForAll("texts") String more) {
         for (String uri : List.of(
@@ -511,7 +511,7 @@ class StoreUriTest {
         assertThat(uri).hasToString("jdbc:postgresql://h/db");
     }
 
-    /** Whatever is in it, what stands before the last @ of a JDBC URL is not shown, nor what stands behind a ? or ;. */
+    /** The text before the last @ of a JDBC URL is never shown, nor the text after a ? or a semicolon. */
     @Property
     void aJdbcUrlNeverShowsAPassword(@ForAll("ascii") String password) {
         assertThat(parse("jdbc:mariadb://joe:" + password + "@host/db").toString())

@@ -19,11 +19,11 @@ import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
- * Modules as the calling thread's class loader finds them: providers named in a {@code META-INF/services} file of a folder
- * of their own, until this is closed.
+ * Makes providers visible to the calling thread until this is closed, through a context class loader with its own
+ * {@code META-INF/services} file.
  */
 public final class TestProviders implements AutoCloseable {
-    /** The stores opened since this was made, in order. */
+    /** The stores that were opened since the last instance was created, in order. */
     public static final List<Store> OPENED = new CopyOnWriteArrayList<>();
 
     private static final String SERVICES = "META-INF/services/" + BackendProvider.class.getName();
@@ -47,13 +47,13 @@ public final class TestProviders implements AutoCloseable {
         Thread.currentThread().setContextClassLoader(loader);
     }
 
-    /** These providers, in this order. */
+    /** Installs these providers, in this order. */
     public static TestProviders of(Class<?>... providers) {
         return new TestProviders(
                 Set.of(), List.of(providers).stream().map(Class::getName).toList());
     }
 
-    /** Providers by the names of their classes, where the classes {@code missing} cannot be found by any other. */
+    /** Installs providers by class name, and hides the {@code missing} classes from them. */
     static TestProviders without(Set<String> missing, String... providers) {
         return new TestProviders(missing, List.of(providers));
     }
@@ -106,7 +106,7 @@ public final class TestProviders implements AutoCloseable {
         }
     }
 
-    /** Guarantees of this strength, and otherwise those of memory. */
+    /** Returns minimal guarantees with this consistency. */
     public static Guarantees guarantees(Consistency consistency) {
         return Guarantees.builder(consistency)
                 .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY)
@@ -122,8 +122,8 @@ public final class TestProviders implements AutoCloseable {
     }
 
     /**
-     * A store for each strength. A host named {@code down} does not answer, {@code weak} turns out to be weaker than
-     * declared, and {@code sticky} cannot be closed.
+     * Provides a scheme for each consistency. The host {@code down} does not respond, {@code weak} turns out to be
+     * weaker than declared, and {@code sticky} cannot be closed.
      */
     public static final class Strengths implements BackendProvider {
         public Strengths() {}
@@ -162,7 +162,7 @@ public final class TestProviders implements AutoCloseable {
         }
     }
 
-    /** The same schemes again, from another module. */
+    /** A second provider of the scheme {@code quorum}. */
     public static final class Rival implements BackendProvider {
         public Rival() {}
 
