@@ -1,6 +1,6 @@
-// Steps the clocks of one process: to be preloaded (LD_PRELOAD). CLOCKSHIM_FILE names a file of 16 bytes, two numbers of
-// nanoseconds: what is added to the wall clock, and to the monotonic one. Without malloc, locks and dlsym, because Redis
-// reads clocks inside of its allocator's start.
+// Steps the clocks of a process into which it is preloaded (LD_PRELOAD). CLOCKSHIM_FILE names a file of 16 bytes with two
+// offsets in nanoseconds: for the wall clock and for the monotonic clock. It uses no malloc, locks or dlsym, because Redis
+// reads the clocks while its allocator starts.
 #define _GNU_SOURCE
 #include <elf.h>
 #include <fcntl.h>
@@ -64,9 +64,8 @@ time_t time(time_t *out) {
   return now.tv_sec;
 }
 
-// Go asks the kernel's own library (vDSO) for the time, past libc, and finds that library where the kernel has written it down
-// for the start of the process. A copy of its tables is put there, in which the clock is the one above. Everybody else has
-// found it before, or never looks.
+// Go bypasses libc and reads the time from the vDSO, whose address it finds in the auxiliary vector. This constructor points
+// that entry to a copy of the vDSO's tables that names the clock above. libc has read the entry already, and is unaffected.
 __attribute__((constructor)) static void go(void) {
   if (offsets() == none) return;
   char **end = environ;
