@@ -21,8 +21,8 @@ import java.util.concurrent.Executor;
 import java.util.function.Supplier;
 
 /**
- * Clients with the engine, over a network that breaks, in virtual time; and the rules of the client, looked at all the
- * time. In this package because it looks into the engine; the scenarios are played by {@code SimulationTest}.
+ * Simulates clients with the real engine over a faulty network in virtual time, and continuously checks the rules of
+ * chapter C. It is in this package because it inspects the engine. {@code SimulationTest} plays the scenarios.
  */
 public final class World {
     static final Duration LEASE = Duration.ofSeconds(1);
@@ -45,7 +45,7 @@ public final class World {
     private final Map<SimulatedClient, Long> faults = new HashMap<>();
     private int adoptions;
 
-    /** Clients that are right, if {@code wrong} is null. */
+    /** Creates the clients, which are correct if {@code wrong} is null. */
     public World(int clients, WrongClient wrong) {
         this.wrong = wrong;
         for (int i = 0; i < clients; i++) {
@@ -57,7 +57,7 @@ public final class World {
         }
     }
 
-    /** What was sent for an owner, and which of it was answered: what happened, whatever the client thinks. */
+    /** Records the requests and responses of each owner, independently of the client's own state. */
     private final class Sent implements Gateway {
         private final Gateway network;
         final Map<String, Long> asked = new HashMap<>();
@@ -101,7 +101,7 @@ public final class World {
             long now = time.nanoTime();
             released.computeIfAbsent(claim.owner(), o -> new ArrayList<>()).add(now);
             network.release(claim, on, (live, error) -> {
-                // One that comes later may have been given up, as the claim, which must have ended by itself.
+                // The client may have given up on a later response, and left the claim to expire.
                 if (error == null && time.nanoTime() - now < CALL) {
                     acknowledged.add(claim.owner());
                 }
@@ -122,7 +122,7 @@ public final class World {
         }
     }
 
-    /** An acquire under way. */
+    /** An acquire in progress. */
     private static final class Wait {
         final SimulatedClient client;
         final String name;
@@ -151,7 +151,7 @@ public final class World {
         }
     }
 
-    /** A lease that a user has. */
+    /** A lease that was handed to a user. */
     private final class Known {
         final SimulatedClient client;
         final Lease lease;
@@ -189,7 +189,7 @@ public final class World {
                     : lease.token();
         }
 
-        /** What isHeld() answers, without asking a process that stands still. */
+        /** Computes the result of isHeld() without calling it, because the client may be paused. */
         boolean isHeld(long now) {
             Hold hold = holdOf(lease);
             if (wrong == WrongClient.NO_DEADLINE) {
@@ -204,10 +204,10 @@ public final class World {
         }
     }
 
-    /** What a user does with a resource: under which lease. */
+    /** An access to the resource, with the lease under which it happens. */
     public record Access(int attempt, long token, long now) {}
 
-    // ------------------------------------------------------------------------------------------------------ steps
+    // Steps
 
     public void acquire(int client, String name, long patience) {
         SimulatedClient of = clients.get(client);
@@ -222,7 +222,7 @@ public final class World {
                 time.nanoTime(),
                 patience,
                 largestToken(name),
-                // Before the call, which takes the next fate; and calls of before may still be under way.
+                // Read this before the call, which consumes the next fate. Earlier calls may still be in flight.
                 !of.fates.isEmpty() || time.nanoTime() < faults.getOrDefault(of, 0L),
                 of.engine.acquireAsync(name, new LeaseOptions(LEASE, Nanos.FOREVER), asked)));
     }
@@ -310,11 +310,11 @@ public final class World {
                         leases.add(known);
                     });
         } catch (LockException | IllegalStateException | AssertionError e) {
-            // Not confirmed, or without an answer: nothing was handed over that anybody knows of.
+            // The detach or adopt was not confirmed, so no client relies on the new lease.
         }
     }
 
-    /** Of the leases that are known to have been acquired. */
+    /** The largest token among the name's leases that were handed to users. */
     private long largestToken(String name) {
         return leases.stream()
                 .filter(l -> l.lease.name().equals(name))
@@ -334,7 +334,7 @@ public final class World {
         return Optional.empty();
     }
 
-    /** To the deadline that comes first, and so much further or less. */
+    /** Advances time to the earliest deadline plus this offset, which may be negative. */
     public void edge(long nanos) {
         long now = time.nanoTime();
         long end = leases.stream()
@@ -348,7 +348,7 @@ public final class World {
         }
     }
 
-    /** In small steps, so that what is broken for a moment only is seen too. */
+    /** Advances time in small steps, so that brief violations are detected too. */
     public void advance(long nanos) {
         long until = time.nanoTime() + nanos;
         while (time.nanoTime() < until) {
@@ -357,9 +357,9 @@ public final class World {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------ rules
+    // Rule checks
 
-    /** @param what is asked for only if it does not hold: this is called millions of times */
+    /** Records a violation unless {@code holds}. The message is lazy, because this runs millions of times. */
     private void rule(String rule, boolean holds, Supplier<String> what) {
         if (!holds && broken.size() < 100) {
             broken.add(rule + " at " + time.nanoTime() / MS + " ms: " + what.get());
@@ -414,7 +414,7 @@ public final class World {
         }
     }
 
-    /** In the line of a client with a fault, who is well may stand behind who is not. */
+    /** Whether the client has a disturbed waiter, which an undisturbed one may be queued behind. */
     private boolean behindFault(Wait wait) {
         return waits.stream().anyMatch(w -> w.client == wait.client && w.disturbed);
     }
@@ -468,7 +468,7 @@ public final class World {
         known.over |= !held;
     }
 
-    /** Faults end, and time passes: what must have happened by then? The rules that were broken. */
+    /** Ends all faults, lets time pass, and checks what must have happened by then. Returns all violations. */
     public List<String> quiesce() {
         clients.forEach(client -> client.fates.clear());
         advance(4_000 * MS);
@@ -487,7 +487,7 @@ public final class World {
                     "C3.2",
                     known.told == lost,
                     () -> (lost ? "never told of its loss: " : "told of a loss that was none: ") + who);
-            // What the claim served before somebody else, who may have handed it over since, is not released itself.
+            // Only a claim's last lease releases it in the store, unless that lease was handed over.
             boolean last = leases.stream()
                     .noneMatch(l ->
                             holdOf(l.lease).claim().equals(holdOf(known.lease).claim())
@@ -519,7 +519,7 @@ public final class World {
         return broken;
     }
 
-    /** How much was reached. */
+    /** Coverage counts of a simulation. */
     public record Reached(int leases, int losses, int handOvers, int turns) {
         public Reached plus(Reached more) {
             return new Reached(

@@ -14,7 +14,10 @@ import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.function.LongSupplier;
 
-/** Clients that are wrong in one way, each with the rule that must find it. Wrong by what stands at the engine's door. */
+/**
+ * Clients with one deliberate bug each, and the rule that must detect it. Most bugs are injected by wrapping the
+ * engine's gateway; {@link World} simulates the others.
+ */
 public enum WrongClient {
     BELIEVES_IN_MORE("C1.1", "relies on 1.5 times the granted lease"),
     SINCE_FROM_REPLY("C3.1", "counts the deadline from the arrival of the response"),
@@ -44,7 +47,7 @@ public enum WrongClient {
         this.what = what;
     }
 
-    /** What stands between the engine and the network. */
+    /** Wraps the network in a gateway with the bug, or returns it unchanged if {@code wrong} is null. */
     static Gateway door(WrongClient wrong, Gateway network, LongSupplier now, Set<String> handedOut) {
         return wrong == null ? network : new Door(wrong, network, now, handedOut);
     }
@@ -91,7 +94,7 @@ public enum WrongClient {
 
         private Attempt granted(Claim claim, Grant grant) {
             if (!grant.owner().equals(disguised(claim).owner())) {
-                return Attempt.granted(grant); // nonsense stays nonsense
+                return Attempt.granted(grant); // Pass an invalid response through unchanged.
             }
             long since = wrong == SINCE_FROM_REPLY ? now.getAsLong() : grant.since();
             Duration lease =
@@ -101,7 +104,7 @@ public enum WrongClient {
             return Attempt.granted(claim.granted(lease, token, since));
         }
 
-        /** As the store knows it. */
+        /** Returns the grant's real token in the store. */
         private long token(Grant grant) {
             return tokens.getOrDefault(grant.owner(), grant.token());
         }

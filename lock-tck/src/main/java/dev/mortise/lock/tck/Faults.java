@@ -54,8 +54,9 @@ public interface Faults {
     }
 
     /**
-     * The faults that {@link #begin} can inject. The kit fails if a declared event has no fault in this set. It also
-     * fails if an undeclared event has faults in this set and none of them breaks a guarantee; one that does is enough.
+     * The faults that {@link #begin} can inject. Rule 6.1 fails if a declared event has no fault in this set and is not
+     * {@link #impossible}. Rule 6.6 fails if an undeclared event has faults in this set and none of them breaks the
+     * undeclared guarantee, unless the event is {@link #seldom}.
      */
     default Set<Fault> possible() {
         return Set.of();
@@ -63,7 +64,8 @@ public interface Faults {
 
     /**
      * The events that cannot occur in this setup, each with a reason such as {@code a single server has no standby}.
-     * The report lists them as not tested. Do not list events that are merely hard to cause.
+     * The report lists them as not tested. None of their faults may be in {@link #possible}. Do not list events that
+     * are merely hard to cause.
      */
     default Map<StoreEvent, String> impossible() {
         return Map.of();
@@ -71,7 +73,7 @@ public interface Faults {
 
     /**
      * The events that only occasionally break a guarantee in this setup. If such an event is not declared, the kit
-     * causes it once, and rule 6.6 does not require that a violation is observed.
+     * injects each of its faults once, and rule 6.6 does not require that a violation is observed.
      */
     default Set<StoreEvent> seldom() {
         return Set.of();
@@ -79,7 +81,8 @@ public interface Faults {
 
     /**
      * Injects the fault for all clients, including those in other processes, and returns once it is in effect. The kit
-     * injects one fault at a time, and calls no other method of this interface until the fault has ended.
+     * injects one fault at a time. Until the fault has ended, it calls no other method of this interface that affects
+     * the store or the network.
      *
      * @return a handle whose {@code close} ends the fault and returns when the store is healthy and responds; closed
      *     once, from any thread
@@ -99,8 +102,8 @@ public interface Faults {
 
     /**
      * Recognizes a chunk of data from a server, decoded as ISO 8859-1, that is one whole notification. For rule 8.4 the
-     * {@link #clientProxies} drop such chunks and keep their connections working. Empty if this setup cannot tell
-     * notifications from responses; the kit then only drops whole connections.
+     * {@link #clientProxies} drop such chunks and keep their connections working. Empty if this setup cannot
+     * distinguish notifications from responses; the kit then only drops whole connections.
      */
     default Optional<Predicate<String>> notifications() {
         return Optional.empty();
@@ -114,7 +117,7 @@ public interface Faults {
     /**
      * Restarts one member with its data, as an operator would, and returns when it has rejoined.
      *
-     * @param member from zero, in ascending order
+     * @param member the member's index, from zero; the kit restarts the members in ascending order
      */
     default void restartMember(int member) throws Exception {
         throw new UnsupportedOperationException("this test setup cannot restart a member");

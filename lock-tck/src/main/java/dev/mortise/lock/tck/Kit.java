@@ -71,7 +71,7 @@ final class Kit implements AutoCloseable {
         this(store, settings, (line, judged) -> {});
     }
 
-    /** Connects on the first call. */
+    /** Returns the backend's declaration. The first call connects to the store. */
     Guarantees guarantees() {
         return clients.guarantees();
     }
@@ -87,7 +87,7 @@ final class Kit implements AutoCloseable {
                 progress.phaseTimes());
     }
 
-    /** The verdict on one rule. */
+    /** Returns the verdict on one rule, and tests the rule if it has none yet. */
     RuleResult judge(Rule rule) throws Exception {
         RuleResult result = results.get(rule);
         if (result == null) {
@@ -164,7 +164,7 @@ final class Kit implements AutoCloseable {
         return settings.replay() != null || findings.tries(rule) > 0 || findings.failure(rule) != null;
     }
 
-    /** After the safety rules, so that their verdicts do not depend on this chapter. */
+    /** Judges a rule of chapter 8. The safety rules run first, so that their verdicts do not depend on this chapter. */
     private RuleResult judgeRoutine(Rule rule) throws Exception {
         if (settings.alone() && settings.asked().stream().anyMatch(FaultRules::has)) {
             faultRules();
@@ -220,7 +220,7 @@ final class Kit implements AutoCloseable {
                     .toList();
             if (!others.isEmpty()) {
                 runner.playAll();
-                // All other rules first, whatever the order of the tests.
+                // Judge all other rules before injecting faults, whatever the order of the test methods.
                 progress.phase("single-rule tests", () -> {
                     for (Rule rule : others) {
                         judge(rule);

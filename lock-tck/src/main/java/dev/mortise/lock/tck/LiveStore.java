@@ -28,8 +28,8 @@ import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A store that runs already, and that others use: nothing is done to it but what clients do, under names with a prefix, and
- * what its clients have acquired is released when it is closed, whatever has happened before.
+ * A running store that has other users. The kit performs only client operations on it, on names with a prefix. Closing
+ * it releases everything that its clients acquired, however the run ended.
  */
 final class LiveStore implements Store {
     private static final Option<Duration> CALL_TIMEOUT = Option.duration(
@@ -41,20 +41,20 @@ final class LiveStore implements Store {
     private final Providers providers = Providers.find();
     private final String prefix;
     private final ProtectedResource.@Nullable Reference resource;
-    /** For the report; empty if nothing is protected. */
+    /** The report's description of the protected resource; empty if there is none. */
     String protects = "";
 
-    /** Asked for, and not known to have been released. */
+    /** The claims that were requested and are not known to be released. */
     private final Set<Claim> open = ConcurrentHashMap.newKeySet();
-    /** Held by calls that acquire, and by the end: none of those is under way then, and none begins later. */
+    /** Each acquire and adopt holds the read lock. {@link #close} takes the write lock to wait for them. */
     private final ReadWriteLock gate = new ReentrantReadWriteLock();
 
     private boolean ended;
 
     /**
-     * A store that is not asked anything yet.
+     * Parses the URI, without connecting.
      *
-     * @throws IllegalArgumentException if the URI cannot be read, or there is no provider of its scheme
+     * @throws IllegalArgumentException if the URI is malformed, or no provider supports its scheme
      */
     LiveStore(String uri, Map<String, String> options, String prefix, ProtectedResource.@Nullable Reference resource) {
         this.resource = resource;
@@ -74,7 +74,6 @@ final class LiveStore implements Store {
         return providers.open(parsed, List.of(CALL_TIMEOUT), BackendContext.of(System::nanoTime, callTimeout));
     }
 
-    /** Nothing is done behind anybody's back. */
     @Override
     public boolean canEvict() {
         return false;
@@ -91,7 +90,7 @@ final class LiveStore implements Store {
         about.put("store", parsed.toString());
         about.put("served by", providers.of(parsed.scheme()).getClass().getName());
         if (!parsed.options().isEmpty()) {
-            // Not their values, some of which are secrets.
+            // List only the option names, because some values are secrets.
             about.put("options", String.join(", ", parsed.options().keySet()));
         }
         about.put("names", prefix + "...");
@@ -116,7 +115,9 @@ final class LiveStore implements Store {
         return Optional.ofNullable(resource);
     }
 
-    /** Waits for what processes that were killed have held under these names, and releases it. */
+    /**
+     * Waits until the claims that killed processes left on these names have expired, by acquiring and releasing each.
+     */
     void awaitFree(Collection<String> names, Duration lease) throws InterruptedException {
         if (names.isEmpty()) {
             return;
@@ -139,9 +140,10 @@ final class LiveStore implements Store {
     }
 
     /**
-     * Releases what is left. From its call on, nothing is acquired any more.
+     * Releases the remaining claims. Later acquires fail.
      *
-     * @throws LockStoreException if the store did not acknowledge it for a minute; what is left ends with its lease
+     * @throws LockStoreException if the store did not acknowledge the releases within a minute; those claims expire
+     *     with their leases
      */
     @Override
     public void close() {
@@ -172,7 +174,7 @@ final class LiveStore implements Store {
         }
     }
 
-    /** Within the call timeout acquires under way have come back, and none begins after that. */
+    /** Waits for the acquires in progress, and rejects later ones. */
     private void awaitCalls() {
         gate.writeLock().lock();
         try {
@@ -182,13 +184,13 @@ final class LiveStore implements Store {
         }
     }
 
-    /** For people: without secrets. */
+    /** Returns the URI without secrets. */
     @Override
     public String toString() {
         return parsed.toString();
     }
 
-    /** A client that tells what it has asked for. */
+    /** A backend that records its claims, so that the store can release them when it closes. */
     private final class Client extends ForwardingBackend implements ServerVersions {
         private final LockBackend client;
 

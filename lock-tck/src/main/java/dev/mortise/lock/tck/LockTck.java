@@ -56,7 +56,7 @@ public abstract class LockTck {
     /** Constructor for a backend's test class. */
     protected LockTck() {}
 
-    /** The store under test, empty and running. Called once; the kit closes it. */
+    /** Returns the store under test, empty and running. Called once; the kit closes the store. */
     protected abstract Store store() throws Exception;
 
     /**
@@ -87,7 +87,7 @@ public abstract class LockTck {
     final void report() throws Exception {
         Kit run = kit;
         if (run == null) {
-            return; // There was no store; that has been told.
+            return; // Opening the store failed, and JUnit has reported that.
         }
         try {
             report(run, getClass().getSimpleName(), getClass().getName(), started, began);
@@ -150,7 +150,7 @@ public abstract class LockTck {
             throw new IllegalStateException("the store was not opened");
         }
         if (!asked.contains(rule)) {
-            // The rule gets no verdict, so the report says that the run is incomplete.
+            // The rule gets no verdict, so the report shows the run as incomplete.
             throw new TestAbortedException("rule " + rule.number() + " is skipped: mortise.tck.short is set");
         }
         RuleResult result = run.judge(rule);

@@ -8,7 +8,7 @@ import java.util.Optional;
 /**
  * A store under test, empty and running. The kit uses it for one run and then closes it. Must be thread-safe.
  *
- * <p>All lock names start with {@code tck-}, except for some that rule 1.4 tries.
+ * <p>All lock names start with {@code tck-}, except for some that rules 1.3 and 1.4 try.
  */
 public interface Store extends AutoCloseable {
 
@@ -31,13 +31,13 @@ public interface Store extends AutoCloseable {
     }
 
     /**
-     * Ends this name's live claim, if any, as an administrator would: without the backend and without telling the
+     * Ends this name's live claim, if any, as an administrator would: without the backend and without notifying the
      * holder. For example, delete the key, clear the row's owner or revoke the lease. Must keep the tokens and leave
      * other names' claims untouched.
      */
     void evict(String name);
 
-    /** Whether this setup supports {@link #evict}. If not, the kit never calls it and reports what it skipped. */
+    /** Whether this setup supports {@link #evict}. If not, the kit never calls it, and omits the steps that need it. */
     default boolean canEvict() {
         return true;
     }
@@ -56,8 +56,11 @@ public interface Store extends AutoCloseable {
      * Returns a view of the same store over a separate network, so that {@link Faults#delayReplies},
      * {@link Faults#loseReply} and {@link Faults#holdUp} affect only the clients of that view. With views, the kit runs
      * scenarios that use these faults in parallel. Without them it runs those scenarios serially, which is slow if
-     * leases are long. The kit uses only these three faults, {@link #connect()} and {@link #evict} on a view. It closes
-     * the view, which must not stop the store.
+     * leases are long.
+     *
+     * <p>A view's {@link #faults} must be present. On a view, the kit uses only these three faults,
+     * {@link Faults#heal}, {@link #connect()}, {@link #canEvict} and {@link #evict}. It closes the view, which must not
+     * stop the store.
      */
     default Optional<Store> apart() {
         return Optional.empty();

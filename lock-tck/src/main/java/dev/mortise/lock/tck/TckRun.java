@@ -31,7 +31,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Runs the kit without a test framework, on a running store that may have other users. It performs only ordinary client
  * operations, on names that start with {@link #prefix}. It injects no faults and evicts no claims, and skips the rules
- * that need either. However the run ends, it releases all locks that it acquired.
+ * that need either. However the run ends, it releases all locks that it acquired in this JVM. If it ends early, the
+ * locks of its client processes expire with their leases.
  *
  * <p>Configure and run it from one thread; interrupt that thread to end the run early.
  */
@@ -94,7 +95,8 @@ public final class TckRun {
 
     /**
      * Runs only this script, or the fixed scenario with this title, as given in a report: three times with direct
-     * backend calls and three times with client processes. Default: none.
+     * backend calls and, if {@link #processes} are enabled, three times with client processes. Default: the system
+     * property {@code mortise.tck.replay}, if it is set.
      *
      * @throws IllegalArgumentException if the argument is neither a script nor a title
      */
@@ -160,7 +162,8 @@ public final class TckRun {
      *
      * @throws IllegalArgumentException if the store or an option is unknown
      * @throws LockStoreException if the store cannot be used, or did not acknowledge the final releases
-     * @throws InterruptedException if the thread was interrupted; all locks have still been released
+     * @throws InterruptedException if the thread was interrupted; the locks acquired in this JVM have still been
+     *     released
      * @throws IOException if the report cannot be written
      */
     public Result run() throws InterruptedException, IOException {
@@ -187,7 +190,7 @@ public final class TckRun {
                 .toList();
         Kit kit = new Kit(store, settings, (line, judged) -> progress.accept(judged + "/" + rules.size() + " " + line));
         try (kit) {
-            // A store that does not answer is told at once.
+            // This connects, so an unreachable store fails the run before any rule is tested.
             Duration lease = settings.delays().shortLease(kit.guarantees(), 1);
             for (Rule rule : rules) {
                 kit.judge(rule);

@@ -155,8 +155,8 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     /**
-     * Makes the connections opened since this {@link System#nanoTime()} lose everything, without telling either end.
-     * New connections work. Closing the result resets the dropped ones.
+     * Silently drops all traffic on the existing connections that were opened at or after this
+     * {@link System#nanoTime()} reading. New connections work. Closing the result resets the dropped ones.
      */
     public AutoCloseable dropSilently(long since) {
         List<Connection> victims = openConnections.stream()
@@ -220,7 +220,10 @@ public final class TcpProxy implements AutoCloseable {
         broken.forEach(Connection::reset);
     }
 
-    /** Forwards all traffic again, including held bytes, and cancels a pending {@link #loseReplyTo(Predicate)}. */
+    /**
+     * Sets both directions to {@link Mode#PASS}, ends {@link #delayReplies} and {@link #refuse(boolean)}, and cancels a
+     * pending {@link #loseReplyTo(Predicate)}. Connections affected by {@link #dropSilently} stay dropped.
+     */
     public void heal() {
         refuse = false;
         delay = Duration.ZERO;
@@ -262,7 +265,7 @@ public final class TcpProxy implements AutoCloseable {
                 daemon(connection::requests);
                 daemon(connection::replies);
             } catch (IOException e) {
-                // The server does not run, or this is closed: to the client that is a connection that breaks.
+                // The server is down or the proxy is closed. The client sees a reset connection.
                 if (client != null) {
                     reset(client);
                 }
@@ -275,7 +278,7 @@ public final class TcpProxy implements AutoCloseable {
             socket.setSoLinger(true, 0);
             socket.close();
         } catch (IOException e) {
-            // It is closed already.
+            // The socket is already closed.
         }
     }
 
@@ -375,7 +378,7 @@ public final class TcpProxy implements AutoCloseable {
             }
         }
 
-        /** Less than zero at the end, also one by a reset: the other side is told in turn, behind what it was sent. */
+        /** Returns -1 at the end of the stream and after a reset, so that the close reaches the peer after the data. */
         private int read(Socket from, byte[] bytes) {
             try {
                 return from.getInputStream().read(bytes);
@@ -405,19 +408,19 @@ public final class TcpProxy implements AutoCloseable {
             }
         }
 
-        /** The client must think that it is broken; the server gets what was sent until now, when it passes. */
+        /** Resets the client's side, and keeps the bytes that it has sent for delivery when the fault ends. */
         private void abandon() {
             abandoned = true;
             try {
                 InputStream in = client.getInputStream();
                 rest = in.readNBytes(in.available());
             } catch (IOException e) {
-                // It has left by itself.
+                // The client has already closed the connection.
             }
             TcpProxy.reset(client);
         }
 
-        /** Until the end of the connection may be told. */
+        /** Waits until the close of the connection may be forwarded in this direction. */
         private void awaitPassage(boolean up) throws InterruptedException {
             synchronized (changed) {
                 lossy |= mode(up) == Mode.DROP;

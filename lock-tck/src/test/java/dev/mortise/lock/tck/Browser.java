@@ -20,7 +20,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
-/** Chromium without a window, asked through its DevTools, for pages of the disk. */
+/** A headless Chromium that opens local files, controlled through the DevTools protocol. */
 final class Browser implements AutoCloseable {
     private static final Duration LONG = Duration.ofSeconds(60);
 
@@ -31,7 +31,7 @@ final class Browser implements AutoCloseable {
     private int calls;
     private String session = "";
 
-    /** Starts it, with a profile of its own in this folder. */
+    /** Starts the browser, with its profile in this folder. */
     Browser(Path folder) throws IOException, InterruptedException {
         Path program = program();
         ProcessBuilder builder = new ProcessBuilder(
@@ -165,7 +165,7 @@ final class Browser implements AutoCloseable {
         }
     }
 
-    /** Opens a page in a window of this width; a small one is a phone's. */
+    /** Opens a page in a window of this width. Below 600 pixels it emulates a phone. */
     void open(Path page, int width, boolean dark) throws IOException, InterruptedException {
         call(
                 "Emulation.setDeviceMetricsOverride",
@@ -180,7 +180,7 @@ final class Browser implements AutoCloseable {
                 message.has("method") && message.get("method").getAsString().equals("Page.loadEventFired"));
     }
 
-    /** The value of an expression in the page. */
+    /** Evaluates a JavaScript expression in the page. */
     JsonElement ask(String expression) throws IOException, InterruptedException {
         JsonObject parameters = new JsonObject();
         parameters.addProperty("expression", expression);
@@ -192,12 +192,12 @@ final class Browser implements AutoCloseable {
         return answer.getAsJsonObject("result").get("value");
     }
 
-    /** What it has complained of, and whom it has asked, since it started. */
+    /** The console messages, exceptions and network requests since the browser started. */
     List<String> complaints() {
         return complaints;
     }
 
-    /** The whole page as a PNG. */
+    /** Saves the whole page as a PNG. */
     void picture(Path file) throws IOException, InterruptedException {
         String data = call("Page.captureScreenshot", "{\"captureBeyondViewport\": true}")
                 .get("data")

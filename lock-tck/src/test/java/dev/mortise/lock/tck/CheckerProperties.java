@@ -34,7 +34,7 @@ class CheckerProperties extends VirtualTimeProperty {
         correctBackendBreaksNoRule(steps);
     }
 
-    /** One client and one name, so that lost responses and retries meet the same claim. */
+    /** Uses one client and one name, so that lost responses and retries affect the same claim. */
     @Provide
     Arbitrary<List<Step>> retries() {
         return ScenarioArbitraries.steps(

@@ -13,7 +13,7 @@ import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Chapter 9 on a model. {@link WrongBackendsTest} shows that each rule finds its mistake. */
+/** Tests chapter 9 on a model. {@link WrongBackendsTest} shows that each rule detects its bug. */
 @RealTime
 class FeatureRulesTest {
     static RuleResult judge(Store store, Rule rule) throws Exception {

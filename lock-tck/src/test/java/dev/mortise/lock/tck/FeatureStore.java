@@ -29,7 +29,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** A model for chapter 9: locks and marks in memory, with at most one mistake. */
+/** A model for chapter 9: locks and marks in memory, with at most one deliberate bug. */
 final class FeatureStore implements Store, Faults {
     private static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
             .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.STORE_RESTART)

@@ -44,11 +44,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A store in a folder, a file for each lock, for clients in many processes of one machine; its faults are a file that all of
- * them look at. Right, or wrong in one way.
+ * A store with one file per lock, shared by client processes on one machine. Faults are signalled through a file that
+ * all clients read. It has at most one deliberate bug.
  */
 final class FileStore implements Store, Faults {
-    /** What is wrong, and what must say so. */
+    /** The deliberate bugs, each with the rule that must detect it. */
     enum Wrong {
         RELEASE_WITHOUT_OWNER("stopped in turn", Rule.R1_1),
         SINCE_FROM_THE_ANSWER("slow answers", Rule.R1_1),
@@ -57,14 +57,14 @@ final class FileStore implements Store, Faults {
         FORGETS_HOLDERS_AT_RESTART("two faults in a row", Rule.R6_2),
         FORGETS_TOKENS_AT_RESTART("two faults in a row", Rule.R6_3),
         HANGS_AFTER_A_RESTART("two faults in a row", Rule.R6_4),
-        // Of the process, and of what the locks protect.
+        // Bugs in the client process and in the protected resource.
         HELD_AFTER_THE_DEADLINE("stopped beyond its lease", Rule.R6_8),
         RESOURCE_WITHOUT_CHECK("stopped beyond its lease", Rule.R5_6);
 
         final String shownBy;
         final Rule rule;
 
-        /** @param shownBy the fixed schedule that is made for it */
+        /** {@code shownBy} is the title of the fixed schedule that is designed to detect the bug. */
         Wrong(String shownBy, Rule rule) {
             this.shownBy = shownBy;
             this.rule = rule;
@@ -90,7 +90,7 @@ final class FileStore implements Store, Faults {
         return wrong == Wrong.HELD_AFTER_THE_DEADLINE ? Deluded.class : ClientProcess.class;
     }
 
-    /** Wrong: counts on a lease until it is told that it has ended. */
+    /** A faulty client that always considers its lease held. */
     public static final class Deluded extends ClientProcess {
         Deluded(String[] arguments) {
             super(arguments);
@@ -106,7 +106,7 @@ final class FileStore implements Store, Faults {
         }
     }
 
-    /** Wrong: takes what comes. */
+    /** A faulty resource that accepts every token. */
     public static final class Trusting extends FileResource {
         public Trusting(String folder) {
             super(folder);
@@ -206,7 +206,7 @@ final class FileStore implements Store, Faults {
         }
     }
 
-    /** @param until by the machine's monotonic clock, which all processes share */
+    /** A lock's state. {@code until} is a reading of the monotonic clock that all processes share. */
     private record Row(String owner, long token, long until) {
         boolean live(long now) {
             return !owner.isEmpty() && until - now > 0;
@@ -215,7 +215,7 @@ final class FileStore implements Store, Faults {
 
     private static final Object MUTEX = new Object();
 
-    /** In one step, for all processes: what was there before. */
+    /** Changes a row atomically across processes, and returns its previous state. */
     private Row change(String name, long callTimeout, UnaryOperator<Row> how) {
         long deadline = System.nanoTime() + callTimeout;
         if (callTimeout > 0) {
@@ -235,7 +235,7 @@ final class FileStore implements Store, Faults {
                         ? new Row("", 0, 0)
                         : new Row(words[0], Long.parseLong(words[1]), Long.parseLong(words[2].trim()));
                 Row after = how.apply(before);
-                // The same length each time: whoever is killed has written it, or has not.
+                // Write a fixed length in one call, so that a kill cannot leave a partial row.
                 String line = String.format(Locale.ROOT, "%s %019d %019d", after.owner, after.token, after.until);
                 file.write(ByteBuffer.wrap(
                         String.format(Locale.ROOT, "%-200s", line).getBytes(StandardCharsets.UTF_8)));
@@ -257,11 +257,11 @@ final class FileStore implements Store, Faults {
         try {
             return Files.readString(folder.resolve(name));
         } catch (IOException e) {
-            return ""; // All is well.
+            return ""; // Without the file, there is no fault or delay.
         }
     }
 
-    /** On the way there, and back: it waits while the server is stopped, and breaks when it is killed. */
+    /** Simulates one direction of a call: blocks while the server is paused, and fails if it was killed. */
     private void reach(long deadline) {
         try {
             while (true) {
@@ -280,7 +280,7 @@ final class FileStore implements Store, Faults {
         }
     }
 
-    /** Of processes that have the URI. */
+    /** The provider through which client processes open the store by its URI. */
     public static final class Provider implements BackendProvider {
         static final Option<String> WRONG = Option.text("wrong", "", "What is wrong with it.");
 

@@ -4,7 +4,7 @@ import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.spi.LockBackend;
 import org.junit.jupiter.api.Tag;
 
-/** The in-memory backend keeps all rules. */
+/** The in-memory backend follows all rules. */
 @Tag("both-tiers")
 class MemoryTest extends LockTck {
     @Override

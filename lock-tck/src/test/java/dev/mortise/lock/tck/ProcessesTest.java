@@ -46,19 +46,19 @@ class ProcessesTest {
     private static final Duration LEASE = Duration.ofMillis(600);
     private static final Duration LONGEST = Duration.ofSeconds(1);
 
-    /** How often something is played on a machine that is too busy to show anything. */
+    /** How often scenarios are played, at most, if the machine is too busy for them to exercise a rule. */
     private static final int ENOUGH = 5;
 
-    /** Wrong: each process has a store of its own. No test within one process can see that. */
+    /** A faulty provider that gives each process its own store. No single-process test can detect that. */
     public static final class Lonely implements BackendProvider {
         private static final String LATE = "lonely://late";
 
-        /** The whole process is, and not a single try. */
+        /** Static, so that every connection attempt of a refused process fails. */
         private static boolean refused;
 
         public Lonely() {}
 
-        /** Lets in all processes but the first two. */
+        /** Returns true in the first two processes that call it. */
         private static synchronized boolean isLate(Path folder) {
             for (int i = 0; i < 2 && !refused; i++) {
                 refused = folder.resolve("refused-" + i).toFile().mkdir();
@@ -86,7 +86,7 @@ class ProcessesTest {
         }
     }
 
-    /** The processes find it by its URI, which the kit's own clients do not need. */
+    /** Returns a store whose client processes connect by this URI. The kit's own clients do not use the URI. */
     private static Store lonely(String uri) {
         return new Store() {
             @Override
@@ -115,7 +115,7 @@ class ProcessesTest {
         return all;
     }
 
-    /** Holders in processes of their own that hold at a time are found in their histories. */
+    /** The merged history shows holders that overlap in separate processes. */
     @Test
     void lonelyProcessesAreFound() throws Exception {
         Store store = lonely("lonely://here");
@@ -129,7 +129,7 @@ class ProcessesTest {
         }
     }
 
-    /** A store that lets the kit in and not its processes is unavailable, in its own words. */
+    /** If the store accepts the kit but refuses its processes, the run fails with the store's own message. */
     @Test
     void processesThatAreNotLetIn() throws Exception {
         Store store = lonely("lonely://full");
@@ -143,7 +143,7 @@ class ProcessesTest {
         }
     }
 
-    /** A process that came too late on a busy machine is started again, and the scenario is played all the same. */
+    /** A process that could not connect in time is restarted, and the scenario still runs. */
     @Test
     void processesThatAreLetInLater(@TempDir Path folder) throws Exception {
         Store store = lonely(Lonely.LATE + folder);
@@ -156,7 +156,7 @@ class ProcessesTest {
         assertThat(folder).isDirectoryContaining("glob:**refused-0").isDirectoryContaining("glob:**refused-1");
     }
 
-    /** What is right breaks no rule, in scenarios that reach all that processes can show. */
+    /** A correct store breaks no rule, and the schedules exercise every rule that processes can test. */
     @Test
     @Slow("tests the kit, not a store")
     void rightStoreIsRight() throws Exception {
@@ -167,7 +167,7 @@ class ProcessesTest {
         try (FileStore store = new FileStore(null);
                 Schedules schedules = schedules(store)) {
             List<Scenario> all = enough(schedules);
-            // On a busy machine a lease can be over before anything is done in it.
+            // On a busy machine, a lease can expire before the steps that need it.
             for (int times = 0; times < ENOUGH && !missing.isEmpty(); times++) {
                 schedules.play(
                         times == 0 ? all : schedules.fixed(times), Long.MAX_VALUE, (scenario, history, verdict) -> {
@@ -182,7 +182,10 @@ class ProcessesTest {
         assertThat(missing).isEmpty();
     }
 
-    /** Who has not noticed yet that his lease was taken away is not asked again by his client, which is no refusal. */
+    /**
+     * A client that has not noticed an eviction refuses its own second acquire locally. That is no refusal by the
+     * store.
+     */
     @Test
     void ownLeaseThatWasEvicted() throws Exception {
         try (FileStore store = new FileStore(null);
@@ -201,7 +204,7 @@ class ProcessesTest {
         }
     }
 
-    /** Events are declared one by one: a store that lost its data has only the clock to make larger tokens by. */
+    /** Surviving each event does not imply surviving both: after data loss, only the clock makes tokens grow. */
     @Test
     void dataLostAndClockSetBack() throws Exception {
         Guarantees all = Guarantees.builder(Consistency.BEST_EFFORT)
@@ -232,14 +235,15 @@ class ProcessesTest {
         }
     }
 
-    /** Each that is wrong is found by the rule that it names, within what a run of the kit plays. */
+    /** Each bug is detected by its rule, within the schedules of a normal run. */
     @ParameterizedTest
     @EnumSource
     @Slow("tests the kit, not a store")
     void wrongOneIsFound(FileStore.Wrong wrong) throws Exception {
         try (FileStore store = new FileStore(wrong);
                 Schedules schedules = schedules(store)) {
-            // What is made for it comes first, to save time; on a busy machine another may have to do.
+            // Play the schedule designed for this bug first, to save time. On a busy machine, another may detect it
+            // instead.
             List<Scenario> all = enough(schedules);
             all.sort(Comparator.comparing(scenario -> !scenario.origin().endsWith(", " + wrong.shownBy)));
             for (int i = 0; i < ENOUGH * all.size(); i++) {
@@ -259,7 +263,7 @@ class ProcessesTest {
         }
     }
 
-    /** A server that goes on for a moment would answer in the middle of a fault in which nobody can. */
+    /** A server that kept running briefly after STOP would respond during a fault that should block all responses. */
     @Test
     void aStoppedProcessStandsStill(@TempDir Path folder) throws Exception {
         Path counts = folder.resolve("counts");

@@ -4,7 +4,7 @@ import dev.mortise.lock.Slow;
 import dev.mortise.lock.tck.internal.model.Clock;
 import java.time.Duration;
 
-/** A backend that waits in the store, with a queue and a lag, keeps all rules. */
+/** A backend whose waiters queue in the store, and whose leases expire slightly late, follows all rules. */
 @Slow("tests the kit on a model store; the real stores run the same rules")
 class QueueTest extends LockTck {
     @Override

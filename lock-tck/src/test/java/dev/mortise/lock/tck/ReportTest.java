@@ -46,7 +46,7 @@ class ReportTest {
     @TempDir
     private Path folder;
 
-    /** A run in virtual time on a backend that grants what is held, on a store that knows too much of itself. */
+    /** Runs the kit in virtual time, on a store whose description contains markup and a password. */
     private static Kit run(Wrong wrong, String... warnings) throws Exception {
         VirtualClock clock = new VirtualClock();
         SketchStore sketch = new SketchStore(clock, wrong, Duration.ofMillis(3));
@@ -101,7 +101,7 @@ class ReportTest {
                 Duration.ofMillis(61_500));
     }
 
-    /** Three clients as processes have them: stopped, killed, and through a fault, for some hundreds of calls. */
+    /** A long history of three client processes, with a pause, a kill and a store fault. */
     private static History manyCalls() {
         History history = new History();
         long ms = 1_000_000;
@@ -127,7 +127,7 @@ class ReportTest {
         return history;
     }
 
-    /** Whoever opens the page sees all of it, whatever is in it and wherever. */
+    /** The page is fully readable at both widths and in both color schemes, even with hostile text in it. */
     @Test
     @Slow("page layout")
     void pageIsReadInABrowser() throws Exception {
@@ -205,7 +205,7 @@ class ReportTest {
         }
     }
 
-    /** By the formula of WCAG 2, which asks for 4.5. */
+    /** Lists the elements whose text contrast is below the ratio of 4.5 that WCAG 2 requires. */
     private static final String CONTRAST = """
             (() => {
               const rgb = c => c.match(/[\\d.]+/g).map(Number);

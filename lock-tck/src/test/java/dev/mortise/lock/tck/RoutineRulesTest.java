@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Chapter 8 on a model. {@link WrongBackendsTest} shows that each rule finds its mistake. */
+/** Tests chapter 8 on a model. {@link WrongBackendsTest} shows that each rule detects its bug. */
 @RealTime
 class RoutineRulesTest {
     private static Settings settings(Rule rule) {

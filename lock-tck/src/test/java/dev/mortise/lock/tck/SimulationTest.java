@@ -44,15 +44,15 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * The engine and the in-memory backend in virtual time: three clients, a network that loses, delays and repeats, processes
- * that stand still, an administrator, hand-overs, and a resource that checks tokens. The rules of chapter C, and of chapter
- * 5, hold in every scenario; each wrong client is found by the rule that it names.
+ * Tests the engine and the in-memory backend in virtual time, with three clients, a network that drops, delays and
+ * duplicates messages, paused processes, evictions, hand-overs and a fenced resource. The rules of chapters C and 5
+ * must hold in every scenario, and each wrong client must be detected by its rule.
  */
 class SimulationTest extends VirtualTimeProperty {
-    /** A wrong client that needs more scenarios than this is not found. */
+    /** The number of scenarios within which each wrong client must be detected. */
     private static final int ENOUGH = 2_000;
 
-    /** Fixed scenarios for the mistakes that about one generated scenario in 2,000 exposes. */
+    /** Fixed scenarios for the bugs that about one generated scenario in 2,000 exposes. */
     private static final Map<WrongClient, Scenario> RARE = Map.of(
             WrongClient.REVIVED, Scenario.parse("paused in a renewal", "acquire 0 a; wait 500; wait 500; stop 0 700"),
             WrongClient.BELIEVES_IN_MORE,
@@ -62,7 +62,7 @@ class SimulationTest extends VirtualTimeProperty {
 
     private static final WrongTable TABLE = new WrongTable("Clients", WrongClient.values());
 
-    // Undone claims that nobody answers for are told in the log, by the thousand here.
+    // Silenced during the tests, because it would log thousands of undos that got no response.
     private final Logger log = Logger.getLogger("dev.mortise.lock");
 
     private World.Reached reached = new World.Reached(0, 0, 0, 0);
@@ -128,7 +128,7 @@ class SimulationTest extends VirtualTimeProperty {
         return new Played(broken, world.reached());
     }
 
-    /** The same with lines of waiters, who take turns with a claim. */
+    /** Repeats the acquires and releases, so that waiters queue up and take turns with one claim. */
     private static Scenario crowd(Scenario scenario) {
         List<Step> steps = new ArrayList<>();
         for (Step step : scenario.steps()) {
@@ -143,7 +143,7 @@ class SimulationTest extends VirtualTimeProperty {
         return new Scenario("crowd of " + scenario.origin(), steps);
     }
 
-    /** Clients with an engine, over a network that fails. */
+    /** Steps for clients with an engine, over a faulty network. */
     @Provide
     Arbitrary<List<Step>> clientSteps() {
         return ScenarioArbitraries.steps(
@@ -167,7 +167,6 @@ class SimulationTest extends VirtualTimeProperty {
         return Arbitraries.frequency(Tuple.of(4, false), Tuple.of(1, true));
     }
 
-    /** Clients with the engine keep all rules, in every scenario. */
     @Property(tries = 1_000, seed = "1")
     void noScenarioBreaksARule(@ForAll("clientSteps") List<Step> steps, @ForAll("oneInFive") boolean crowded) {
         Scenario alone = new Scenario("generated", steps);
@@ -191,7 +190,7 @@ class SimulationTest extends VirtualTimeProperty {
                 .allSatisfy(scenario -> assertThat(play(null, scenario).broken).isEmpty());
     }
 
-    /** A wrong client breaks the rule that names it: no other counts. */
+    /** Each wrong client must break its own rule; other rules do not count. */
     @ParameterizedTest
     @EnumSource
     void wrongClientIsFound(WrongClient wrong) {
@@ -215,7 +214,6 @@ class SimulationTest extends VirtualTimeProperty {
         TABLE.end();
     }
 
-    /** There is a wrong client for each rule of the client. */
     @Test
     void everyRuleHasAWrongClient() {
         Set<Rule> rules = EnumSet.allOf(Rule.class);

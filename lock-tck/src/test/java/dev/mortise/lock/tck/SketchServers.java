@@ -13,7 +13,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The servers of a {@link SketchStore} and the way to them, and what befalls them, in real time. Guarded by the store's
+ * The servers of a {@link SketchStore}, the network to them, and their faults, in real time. Guarded by the store's
  * monitor.
  */
 final class SketchServers {
@@ -33,7 +33,7 @@ final class SketchServers {
     private int connections;
     private long step;
 
-    /** What a server knows. */
+    /** The state of one server. */
     record Data(
             Map<String, SketchStore.Row> rows, Map<String, Long> tokens, Map<String, List<SketchStore.Row>> queues) {
         Data() {
@@ -57,17 +57,17 @@ final class SketchServers {
         return wrong == null ? EnumSet.allOf(Fault.class) : wrong.faults;
     }
 
-    /** Of the server that this client is connected to. */
+    /** Returns the state of the server that this client is connected to. */
     Data of(int client) {
         return cutOff != null && client < before ? cutOff : data;
     }
 
-    /** How far its wall clock is from where it should be; a right one counts leases by another clock. */
+    /** The offset of the server's wall clock. It is zero unless the bug is to depend on that clock. */
     long step() {
         return wrong == Wrong.LEASE_BY_WALL_CLOCK || wrong == Wrong.TOKEN_BY_WALL_CLOCK ? step : 0;
     }
 
-    /** Grows whenever all connections break. */
+    /** A counter that increases whenever all connections break. */
     int connections() {
         return connections;
     }
@@ -85,7 +85,9 @@ final class SketchServers {
         return new LockStoreException("sketch", what + ": no answer", "ask again", wrong != Wrong.SAYS_NO_EFFECT, null);
     }
 
-    /** A request has come this far: it goes on, or is kept on the way, or lost. */
+    /**
+     * Applies the current fault to an arriving request: returns if it may execute, or throws if it is delayed or lost.
+     */
     void arrive(int client, int connection, Duration callTimeout, Runnable request) {
         if (wrong == Wrong.NEVER_RECONNECTS && connection < connections) {
             throw unanswered("a call over a connection that is broken");
@@ -106,7 +108,7 @@ final class SketchServers {
         }
     }
 
-    /** Whether an answer to what was sent over this connection reaches its client. */
+    /** Throws if the response to a request on this connection does not reach its client. */
     void reply(int connection, Duration callTimeout) {
         if (connection != connections) {
             throw unanswered("a call: connection reset");
@@ -146,7 +148,7 @@ final class SketchServers {
             switch (fault) {
                 case CONNECTIONS_BROKEN, MINORITY_KILLED, SERVER_KILLED, DATA_LOST -> breakConnections();
                 case DATA_OLD -> {
-                    // What is granted meanwhile is not in the copy.
+                    // Let clients get grants that are missing from the copy.
                     pass(100);
                     breakConnections();
                 }
@@ -194,7 +196,7 @@ final class SketchServers {
                 case DATA_OLD -> lose(copy);
                 default -> {}
             }
-            // The network promises no order: what was sent last, such as an undo, comes first.
+            // The network may reorder requests: deliver the last one, such as an undo, first.
             Collections.reverse(kept);
             kept.forEach(Runnable::run);
             kept.clear();
@@ -216,7 +218,7 @@ final class SketchServers {
 
     private void lose(Data left) {
         if (wrong == Wrong.DECLARES_TOO_FEW_TOKENS) {
-            left.tokens.putAll(data.tokens); // They live elsewhere.
+            left.tokens.putAll(data.tokens); // This variant keeps its tokens outside the lost data.
         }
         data = left;
     }

@@ -32,8 +32,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A store in memory with a queue, a network and a lag, in real or virtual time: right, or wrong in one way. It is what
- * the kit itself is tested on.
+ * An in-memory store on which the kit itself is tested. It models a wait queue, a network and late expiry, in real or
+ * virtual time, with at most one deliberate bug.
  */
 final class SketchStore implements Store, Faults {
     private static final long ONE_WAY = 1_000_000;
@@ -43,7 +43,7 @@ final class SketchStore implements Store, Faults {
     private final long lag;
     private final SketchServers servers;
 
-    // Those of the server that the request goes to which is being carried out.
+    // The state of the server that executes the current request.
     private Map<String, Row> rows;
     private Map<String, Long> tokens;
     private Map<String, List<Row>> queues;
@@ -55,7 +55,7 @@ final class SketchStore implements Store, Faults {
     private volatile @Nullable AtomicBoolean lose;
     private final Set<String> held = new HashSet<>();
 
-    /** When the request that is being carried out came, if it is judged by that; else 0. */
+    /** The arrival time of the current request if the bug evaluates it at that time; otherwise 0. */
     private long arrival;
 
     private int clients;
@@ -88,7 +88,7 @@ final class SketchStore implements Store, Faults {
         }
     }
 
-    /** Right, if {@code wrong} is null. */
+    /** Creates a store, which is correct if {@code wrong} is null. */
     SketchStore(Clock clock, Wrong wrong, Duration lag) {
         this.clock = clock;
         this.wrong = wrong;
@@ -97,7 +97,7 @@ final class SketchStore implements Store, Faults {
         at(0);
     }
 
-    /** Requests of this client go to its server from now on. */
+    /** Selects the state of this client's server. */
     private void at(int client) {
         SketchServers.Data data = servers.of(client);
         rows = data.rows();
@@ -186,7 +186,7 @@ final class SketchStore implements Store, Faults {
         });
     }
 
-    /** In the store a request waits while one of its names is held up. */
+    /** Blocks a request while one of its names is held up. */
     private void waitWhileHeldUp(Collection<String> names) {
         long came = clock.now();
         boolean interrupted = false;
@@ -229,7 +229,7 @@ final class SketchStore implements Store, Faults {
         };
     }
 
-    /** The live row of a name; at the end of one, the next in the queue. */
+    /** Returns the name's live row, or null. If the row has ended, the first queued waiter replaces it. */
     private Row live(String key) {
         long now = arrival == 0 ? now() : arrival;
         Row row = rows.get(key);
@@ -284,7 +284,7 @@ final class SketchStore implements Store, Faults {
             return 1 + random.nextLong(Long.MAX_VALUE - 1);
         }
         if (is(Wrong.TOKEN_SHARED)) {
-            // Every second holder has the token of the one before.
+            // Every second holder gets the previous holder's token.
             return 1 + tokens.merge(counter, 1L, Long::sum) / 2;
         }
         return tokens.merge(counter, 1L, Long::sum);
@@ -295,7 +295,6 @@ final class SketchStore implements Store, Faults {
         T carryOut() throws E;
     }
 
-    /** One client. */
     private final class Client implements LockBackend {
         private final int number;
         private final Duration callTimeout;
@@ -311,7 +310,7 @@ final class SketchStore implements Store, Faults {
             this.callTimeout = callTimeout;
         }
 
-        /** One request and its answer. */
+        /** Simulates one round trip. */
         private <T, E extends Exception> T call(Collection<String> names, Request<T, E> request) throws E {
             if (clock instanceof VirtualClock virtual) {
                 virtual.pass(ONE_WAY);
@@ -375,7 +374,7 @@ final class SketchStore implements Store, Faults {
                     .build();
         }
 
-        /** Everything but the loss of data, and what these do not declare. */
+        /** All possible events except data loss. With one of the given bugs, only the two that need no fault. */
         private StoreEvent[] survives(Wrong... less) {
             Set<StoreEvent> events = EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
             if (!Arrays.asList(less).contains(wrong)) {
@@ -413,7 +412,7 @@ final class SketchStore implements Store, Faults {
             return attempt;
         }
 
-        /** As a driver does that was not told not to. */
+        /** Resends an acquire, like a driver whose automatic retries are enabled. */
         private Attempt resend(Claim claim) throws InterruptedException {
             long sent = clock.now();
             return call(List.of(claim.name()), () -> {
@@ -501,11 +500,11 @@ final class SketchStore implements Store, Faults {
             while (ever || until - clock.now() > 0) {
                 if (!is(Wrong.WAKE_UP_LOST) && live(waiting.key) == waiting) {
                     if (is(Wrong.QUEUE_TAKEN_FOR_GRANT) && clock.now() - queued > waiting.lease) {
-                        // Its entry had a lease of its own, which is over.
+                        // The queue entry's own lease has expired.
                         rows.remove(waiting.key, waiting);
                         return Attempt.granted(claim.granted(claim.lease(), waiting.token, clock.now()));
                     }
-                    // Confirmed now, so the lease counts from now.
+                    // The grant is confirmed now, so the lease counts from now.
                     start(waiting);
                     return Attempt.granted(claim.granted(claim.lease(), waiting.token, clock.now()));
                 }

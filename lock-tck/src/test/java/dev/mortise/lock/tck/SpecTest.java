@@ -37,7 +37,7 @@ class SpecTest {
             Map.entry('9', "Optional features"),
             Map.entry('C', "The client"));
 
-    /** spec.md and the rules that are tested say the same, word for word. */
+    /** spec.md matches the tested rules word for word. */
     @Test
     void specSaysWhatIsTested() throws IOException {
         String expected = rules();
@@ -53,7 +53,7 @@ class SpecTest {
         }
     }
 
-    /** The README tells authors what to look at, for each rule. */
+    /** The README lists what to check for each backend rule. */
     @Test
     void readmeHelpsWithEachRule() throws IOException {
         String readme = Files.readString(Path.of("README.md"), StandardCharsets.UTF_8);
@@ -66,7 +66,7 @@ class SpecTest {
         }
     }
 
-    /** What an author copies from the README compiles, beside a backend of the author's own. */
+    /** The README's examples compile against a stub of the author's backend. */
     @Test
     void readmeCompiles(@TempDir Path folder) throws IOException {
         String readme = Files.readString(Path.of("README.md"), StandardCharsets.UTF_8);
@@ -100,7 +100,7 @@ class SpecTest {
         assertThat(result).as(told.toString(StandardCharsets.UTF_8)).isZero();
     }
 
-    /** Each rule of backends is one test of the kit, whose name begins with its number. */
+    /** Each backend rule has exactly one test method, whose name starts with the rule's number. */
     @Test
     void everyRuleIsATest() {
         for (Rule rule : Rule.values()) {

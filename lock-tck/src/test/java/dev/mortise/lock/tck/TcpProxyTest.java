@@ -31,7 +31,7 @@ class TcpProxyTest {
     private ServerSocket server;
     private TcpProxy proxy;
 
-    /** A server that answers each line with "re " and the line. */
+    /** Starts a server that responds to each line with "re " and that line. */
     @BeforeEach
     void start() throws IOException {
         server = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
@@ -63,7 +63,7 @@ class TcpProxyTest {
             }
             ends.add("end");
         } catch (IOException e) {
-            // Reset by the proxy.
+            // The proxy reset the connection.
         }
     }
 
@@ -85,7 +85,7 @@ class TcpProxyTest {
             out.println(line);
         }
 
-        /** The next line, or null where the connection has ended. */
+        /** Returns the next line, or null if the connection has closed. */
         String read(Duration patience) throws IOException {
             socket.setSoTimeout((int) patience.toMillis());
             return in.readLine();
@@ -224,7 +224,7 @@ class TcpProxyTest {
         return TcpProxy.begin(fault, List.of(proxy));
     }
 
-    /** An end, or a reset: not silence. */
+    /** Asserts that the connection is closed or reset, and does not merely time out. */
     private static void assertBroken(Client client) {
         assertThatThrownBy(() -> {
                     if (client.read(Delays.DEFAULT.longest()) == null) {
@@ -251,7 +251,7 @@ class TcpProxyTest {
         }
     }
 
-    /** Neither side hears of the other, nor of its end; what went lost never makes room for what comes later. */
+    /** Neither data nor a close gets through, and a connection that lost data is reset when the fault ends. */
     @Test
     void networkIsGone() throws Exception {
         try (Client idle = new Client();

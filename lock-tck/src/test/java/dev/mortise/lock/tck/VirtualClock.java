@@ -4,7 +4,7 @@ import dev.mortise.lock.tck.internal.model.Clock;
 import java.util.Comparator;
 import java.util.PriorityQueue;
 
-/** Time that nothing but sleeping moves, for one thread. */
+/** A single-threaded clock that advances only when it is told to sleep. */
 final class VirtualClock implements Clock {
     private final PriorityQueue<Alarm> alarms = new PriorityQueue<>(Comparator.comparingLong(Alarm::when));
     private long now = 1_000_000_000;
@@ -35,7 +35,7 @@ final class VirtualClock implements Clock {
         sleepUntil(now + nanos);
     }
 
-    /** To the moment for which something is planned. */
+    /** Advances to the next scheduled task and runs it. */
     void toNextAlarm() {
         sleepUntil(alarms.element().when);
     }

@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Wrong backends, each with the rule that must find it. Some are the mistakes of well-known libraries; see also the
- * wrong clients of {@code SimulationTest}.
+ * Backends with one deliberate bug each, and the rule that must detect it. Some are bugs of well-known libraries. See
+ * also the wrong clients of {@code SimulationTest}.
  */
 enum Wrong {
     FREED_TOO_SOON(Rule.R0_1, "declares that a claim expires in half its lease"),
@@ -156,13 +156,13 @@ enum Wrong {
     LEASE_IS_THE_REST(Rule.R9_14, "reports the remainder as the lease of a holder"),
     CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
-    /** Judged in real time: by a test with threads, or over the whole run. */
+    /** The bugs that need real time to be detected, because they need threads or a whole run's statistics. */
     private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE);
 
     final Rule rule;
     final String what;
 
-    /** Those that its store can cause: what it is wrong about. Nobody changes it. */
+    /** The faults that this backend's store can inject, which expose its bug. The set is immutable. */
     @SuppressWarnings("ImmutableEnumChecker")
     final Set<Fault> faults;
 
@@ -172,7 +172,7 @@ enum Wrong {
         this.faults = Set.of(faults);
     }
 
-    /** Whether scenarios find it, in virtual time; else a test with threads, or the whole run. */
+    /** Whether scenarios in virtual time detect the bug. The others need a dedicated test or a run in real time. */
     boolean isFoundByScenarios() {
         boolean dedicated = BasicRules.has(rule)
                 || FaultRules.has(rule)

@@ -35,10 +35,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Every backend in {@link Wrong} is wrong, and the rule that it names must say so: no other rule counts. */
+/** Each backend in {@link Wrong} must be detected by its own rule; other rules do not count. */
 @RealTime
 class WrongBackendsTest {
-    /** What a run on a real store plays, corpus and generated ones. A wrong backend that needs more is not found there. */
+    /**
+     * The scenarios of a default run: the corpus and 120 generated ones. A bug that needs more would be missed on a
+     * real store.
+     */
     private static final List<Scenario> SCENARIOS = Stream.concat(
                     Scenario.corpus().stream(), ScenarioGenerator.backendCalls().generate(1, 120).stream())
             .toList();
@@ -47,7 +50,7 @@ class WrongBackendsTest {
 
     private static final WrongTable TABLE = new WrongTable("Backends", Wrong.values());
 
-    /** Short, so that what waits for ever is found soon: only what is wrong is judged with these. */
+    /** Short timeouts, so that hangs are detected quickly. Only wrong backends run with them. */
     private static final Delays DELAYS = new Delays(Duration.ofMillis(60), Duration.ofMillis(700));
 
     static Verdict judge(Wrong wrong, Scenario scenario) {
@@ -86,7 +89,7 @@ class WrongBackendsTest {
         }
     }
 
-    /** A wrong backend breaks the rule that names it, which says its number and what it asks for. */
+    /** A wrong backend breaks its rule, and the failure message gives the rule's number and requirement. */
     @ParameterizedTest
     @EnumSource
     void wrongBackendIsFound(Wrong wrong) throws Exception {
@@ -109,7 +112,7 @@ class WrongBackendsTest {
             throw new AssertionError(wrong + " was not found by rule " + wrong.rule + " in " + number + " scenarios");
         }
         RuleResult result = inRealTime(wrong);
-        // A machine that is busy can hide a mistake, never invent one.
+        // A busy machine can hide a bug, so retry a run that passed.
         for (int tries = 1; tries < 3 && result.status() == RuleResult.Status.PASSED; tries++) {
             result = inRealTime(wrong);
         }
@@ -150,7 +153,7 @@ class WrongBackendsTest {
         TABLE.end();
     }
 
-    /** There is a wrong backend for each rule; a rule without one has never been seen to fail. */
+    /** A rule without a wrong backend has never been seen to fail. */
     @Test
     void everyRuleHasAWrongBackend() {
         Set<Rule> rules = EnumSet.allOf(Rule.class);
@@ -161,7 +164,7 @@ class WrongBackendsTest {
         assertThat(rules).isEmpty();
     }
 
-    /** Checks tokens at writes only, or not at all. */
+    /** Checks tokens on writes only, or not at all. */
     private static final class WrongResource extends Resource {
         private final boolean reads;
         private final boolean writes;

@@ -13,8 +13,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * One of the tables of {@code docs/wrong-backends.md}: what the tests see must be what it says. {@code
- * -Dmortise.tck.table=true} writes what they see.
+ * Checks one table of {@code docs/wrong-backends.md} against the tests' results. {@code -Dmortise.tck.table=true}
+ * rewrites the table instead.
  */
 final class WrongTable {
     private static final Path PAGE = Path.of("..", "docs", "wrong-backends.md");
@@ -25,18 +25,18 @@ final class WrongTable {
     private final Map<Integer, String> rows = new TreeMap<>();
 
     /**
-     * A table.
+     * Creates the check for one table.
      *
-     * @param title of the chapter that it is in
-     * @param all in the order of its rows
+     * @param title the heading of the table's chapter
+     * @param all the bugs, in row order
      */
     WrongTable(String title, Enum<?>... all) {
         this.title = title;
         this.all = List.of(all);
     }
 
-    /** A mistake, and what has found it. */
-    @SuppressWarnings("EnumOrdinal") // The table has them in the order in which they are declared.
+    /** Checks or records the row for one bug and what detected it. */
+    @SuppressWarnings("EnumOrdinal") // The table lists the bugs in declaration order.
     void row(Enum<?> mistake, String what, String rule, String needed, String shortest) {
         String row = String.format(
                 Locale.ROOT,
@@ -54,7 +54,7 @@ final class WrongTable {
         }
     }
 
-    /** After all: the table has no row but those of the mistakes that there are. */
+    /** Called after all tests: writes the table if requested, and checks that it has no extra rows. */
     void end() throws IOException {
         if (WRITE && rows.size() == all.size()) {
             String page = Files.readString(PAGE, StandardCharsets.UTF_8);

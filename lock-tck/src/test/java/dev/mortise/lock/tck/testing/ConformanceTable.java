@@ -23,7 +23,10 @@ public final class ConformanceTable {
 
     /** One configuration of a store. */
     public record Row(String store, String module, int passed, List<String> skipped, List<String> knownFailures) {
-        /** Such a run has no client processes, and is part of the module and thorough tiers only. */
+        /**
+         * Whether the backend runs over an application's own client. Such a run has no client processes, and is part of
+         * the module and thorough tiers only.
+         */
         public boolean usesOwnClient() {
             return store.contains(OwnClientStore.OVER);
         }

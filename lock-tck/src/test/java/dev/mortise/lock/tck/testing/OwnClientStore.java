@@ -63,7 +63,7 @@ public final class OwnClientStore<S extends Store> implements Store {
         }
     }
 
-    /** A proxy, so that the backend's overrides of default methods are always forwarded. */
+    /** Uses a dynamic proxy, so that the backend's overrides of default methods are always forwarded. */
     private static LockBackend closing(LockBackend backend, List<Runnable> closers) {
         AtomicBoolean closed = new AtomicBoolean();
         InvocationHandler handler = (proxy, method, arguments) -> {

@@ -41,7 +41,9 @@ public final class ServerProcess implements AutoCloseable {
         this("KILL");
     }
 
-    /** For a server that needs an orderly shutdown on this signal to free system resources. */
+    /**
+     * Creates a server that is shut down with this signal, for one that needs an orderly exit to free system resources.
+     */
     public ServerProcess(String closeSignal) {
         this.closeSignal = closeSignal;
         try {
@@ -140,7 +142,7 @@ public final class ServerProcess implements AutoCloseable {
         return process != null && process.isAlive();
     }
 
-    /** The server first, then its descendants. */
+    /** Returns the server's process first, then its descendants. */
     public List<ProcessHandle> processes() {
         return Stream.concat(Stream.of(process.toHandle()), process.descendants())
                 .toList();
@@ -160,7 +162,7 @@ public final class ServerProcess implements AutoCloseable {
         }
     }
 
-    /** Requests an orderly shutdown with this signal, and fails if it takes more than a minute. */
+    /** Requests an orderly shutdown with this signal, and fails if it takes more than three minutes. */
     public void stop(String signal) {
         if (isAlive()) {
             signal("CONT");

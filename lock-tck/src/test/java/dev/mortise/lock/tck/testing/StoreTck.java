@@ -15,8 +15,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * The kit on one of our own stores. Plain {@code ./verify} does the short run. The other tiers do the full run, which must
- * also match its row of the {@link ConformanceTable}.
+ * Runs the kit on one of Mortise's own stores. Plain {@code ./verify} does the short run. The other tiers do the full
+ * run, which must also match its row of the {@link ConformanceTable}.
  */
 @Tag("both-tiers")
 @ExtendWith(StoreTck.CheckReport.class)
@@ -24,13 +24,16 @@ public abstract class StoreTck extends LockTck {
     /** A short run should use one server: a busy machine causes elections in a replicated store. */
     protected static final boolean SHORT_RUN = Boolean.getBoolean("mortise.tck.short");
 
-    /** None, unless a subclass lists those of its row. */
+    /** Tolerates no failures, unless a subclass lists the known failures of its row. */
     @Override
     protected Set<String> toleratedFailures() {
         return Set.of();
     }
 
-    /** An extension, because an {@code @AfterAll} method here would run before the superclass writes the report. */
+    /**
+     * Checks the report. It is an extension because an {@code @AfterAll} method here would run before the superclass
+     * writes the report.
+     */
     static final class CheckReport implements AfterAllCallback {
         @Override
         public void afterAll(ExtensionContext context) throws IOException {

@@ -28,7 +28,7 @@ final class CheckContext {
         this.events = events;
         this.holdUps = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
         this.faults = events.stream().filter(e -> e.op() == Op.FAULT).toList();
-        // As clocks of different speed see it.
+        // Add a margin for clock drift.
         this.freedWithin = lease -> {
             long freed = freedWithin.applyAsLong(lease);
             return freed + Event.margin(freed);
@@ -58,7 +58,7 @@ final class CheckContext {
         return false;
     }
 
-    /** The earliest time at which a call can have been carried out: its own, or the end of a hold that it came into. */
+    /** The earliest time at which a call can have executed: its start, or the end of a hold-up that blocked it. */
     long earliestExecution(Event e) {
         long earliest = e.invoked();
         for (Event hold : holdUps) {
@@ -70,12 +70,12 @@ final class CheckContext {
         return earliest;
     }
 
-    /** Whether it can have been live when the call was made, and not when it was carried out. */
+    /** Whether the claim may have been live when the call started, but had ended before the call executed. */
     boolean endedMeanwhile(ClaimState claim, Event e) {
         return claim.possibleEnd >= e.invoked() && claim.possibleEnd < earliestExecution(e);
     }
 
-    /** It shows only where the request came before the end, and was carried out after it. */
+    /** Counts a test of rule 3.8 if the request started before the claim ended and got a response. */
     void countHeldUpRequest(ClaimState claim, Event e) {
         if (e.invoked() < claim.claimEnd && e.outcome() != Outcome.UNKNOWN) {
             tried(Rule.R3_8);

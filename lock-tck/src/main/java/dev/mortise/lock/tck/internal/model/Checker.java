@@ -14,7 +14,7 @@ import java.util.function.Predicate;
 public final class Checker {
     private Checker() {}
 
-    /** What a history shows: the rules broken, and how often each was put to the test. */
+    /** The rules that a history breaks, and how often it exercised each rule. */
     public record Verdict(List<Finding> findings, Map<Rule, Integer> tries) {
         public boolean breaks(Rule rule) {
             return findings.stream().anyMatch(f -> f.rule() == rule);
@@ -22,20 +22,20 @@ public final class Checker {
     }
 
     /**
-     * Judges a history.
+     * Judges a history without faults.
      *
-     * @param freedWithin as declared, in nanoseconds
+     * @param freedWithin the backend's declared bound for each lease length, both in nanoseconds
      */
     public static Verdict check(History history, LongUnaryOperator freedWithin, boolean quarantines) {
         return check(history, freedWithin, quarantines, fault -> false, Duration.ZERO);
     }
 
     /**
-     * Judges a history with faults: what a fault touched may end as late as a lease that begins at the end of the fault, and
-     * a refusal while one lasts needs no excuse.
+     * Judges a history with faults. A claim that a fault affected may last as long as one granted at the end of the
+     * fault, and a refusal during a fault needs no justification.
      *
-     * @param forgets whether the store may know again what had ended before this fault, or no more what it granted
-     * @param grace how much later may be carried out what was on its way at the end of the fault
+     * @param forgets whether the named fault may make the store lose a grant or restore an ended claim
+     * @param grace how long after the end of a fault a request in flight may still execute
      */
     public static Verdict check(
             History history,

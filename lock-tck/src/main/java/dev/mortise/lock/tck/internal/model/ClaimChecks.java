@@ -62,7 +62,7 @@ final class ClaimChecks {
         }
     }
 
-    /** What has changed the store while nothing was to get through: the hold is not one, and shows nothing. */
+    /** Reports a call that changed the store during a hold-up, which shows that the hold-up blocks nothing. */
     private void checkBlockedByHoldUp(Event e) {
         if (e.outcome() != Outcome.DONE || !CHANGES.contains(e.op())) {
             return;
@@ -108,7 +108,7 @@ final class ClaimChecks {
         claim.granted = true;
         claim.answered = e.returned();
         if (claim.unanswered) {
-            // It took effect, or does now, whatever has befallen the name meanwhile.
+            // The claim is live, from the earlier request or this one, whatever happened to the name in between.
             claim.end = End.LEASE;
             claim.endedAt = Long.MAX_VALUE;
         }
@@ -148,7 +148,7 @@ final class ClaimChecks {
     private void acquiredAgain(Event e) {
         ClaimState claim = context.claims.get(e.attempt());
         if (claim == null && e.outcome() == Outcome.DONE) {
-            acquired(e); // The attempt had ended, and what it asked for again is another claim.
+            acquired(e); // The earlier attempt had ended, so the repeated acquire made a new claim.
             return;
         }
         // A second token is recorded as an attempt of its own, and ends this one.
@@ -227,7 +227,7 @@ final class ClaimChecks {
         }
     }
 
-    /** The renewal of a claim that was over before it was sent. */
+    /** Checks the renewal of a claim that had ended before the renewal executed. */
     private void checkLateRenewal(ClaimState claim, Event e) {
         Predicate<Event> lostRetry =
                 other -> other.op() == Op.AGAIN && other.attempt() == e.attempt() && other.outcome() == Outcome.UNKNOWN;
@@ -321,7 +321,8 @@ final class ClaimChecks {
                     claim.endsBy(End.EVICTED, e.invoked(), e.returned());
                 }
             } else if (claim.first.invoked() <= e.returned()) {
-                claim.claimEnd = Math.min(claim.claimEnd, e.invoked()); // granted before it or after: not known
+                // The grant may have preceded or followed the eviction.
+                claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
             }
         }
     }

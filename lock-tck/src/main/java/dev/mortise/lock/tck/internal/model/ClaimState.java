@@ -10,7 +10,7 @@ package dev.mortise.lock.tck.internal.model;
  * overestimates it, because it excuses refusals.
  */
 final class ClaimState {
-    /** How an attempt ended, as far as was told. */
+    /** How an attempt ended, according to the responses. */
     enum End {
         LEASE,
         RELEASED,
@@ -32,7 +32,7 @@ final class ClaimState {
     long answered;
     boolean renewed;
     End end = End.LEASE;
-    /** When a call came back that ended it for good; what says that it is live after that is wrong. */
+    /** When a call returned that ended the claim for good. A later response that reports it as live is wrong. */
     long endedAt = Long.MAX_VALUE;
 
     ClaimState(Event first) {

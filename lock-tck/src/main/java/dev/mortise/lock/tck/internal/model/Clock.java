@@ -3,7 +3,7 @@ package dev.mortise.lock.tck.internal.model;
 import dev.mortise.lock.internal.Threads;
 import java.util.concurrent.TimeUnit;
 
-/** The clock that a run of the kit lives by. */
+/** The clock of a run: the machine's, or a virtual one in the kit's own tests. */
 public interface Clock {
     Clock MACHINE = new Clock() {
         @Override
@@ -24,7 +24,7 @@ public interface Clock {
                 try {
                     sleepUntil(when);
                 } catch (InterruptedException e) {
-                    // Nobody has this thread; then it is done at once.
+                    // No other code has a reference to this thread. If it is interrupted anyway, run the task now.
                 }
                 what.run();
             });
@@ -36,14 +36,14 @@ public interface Clock {
         }
     };
 
-    /** Nanoseconds, of the same origin as {@link dev.mortise.lock.spi.Grant#since()}. */
+    /** Returns the time in nanoseconds, with the same origin as {@link dev.mortise.lock.spi.Grant#since()}. */
     long now();
 
     void sleepUntil(long at) throws InterruptedException;
 
-    /** Does it at that time or later, also while the caller waits for something else. */
+    /** Runs the task at that time or later, even while the caller is blocked. */
     void at(long when, Runnable what);
 
-    /** Whether nothing but {@link #sleepUntil} and the store moves it, on one thread. */
+    /** Whether time advances only through {@link #sleepUntil} and store calls, all on one thread. */
     boolean isVirtual();
 }

@@ -4,10 +4,10 @@ import dev.mortise.lock.spi.Guarantees;
 import java.time.Duration;
 
 /**
- * All lengths of time that the kit uses, in one place. {@code -Dmortise.tck.scale=3} makes them three times as long.
+ * The durations that the kit uses. {@code -Dmortise.tck.scale=3} makes them three times as long.
  *
- * @param shortLease of scenarios, which wait for its end
- * @param longest how long anything may take that must happen at all; never a measure of speed
+ * @param shortLease the lease of scenarios, which wait for it to expire
+ * @param longest the timeout for anything that must eventually happen; it detects hangs and does not measure speed
  */
 public record Delays(Duration shortLease, Duration longest) {
     public static final Delays DEFAULT = new Delays(scaled(300), scaled(10_000));
@@ -16,27 +16,27 @@ public record Delays(Duration shortLease, Duration longest) {
         return Duration.ofMillis((long) (millis * Double.parseDouble(System.getProperty("mortise.tck.scale", "1"))));
     }
 
-    /** After so long no further generated schedule of client processes is begun. */
+    /** The time after which no further generated schedule of client processes starts. */
     public Duration schedules() {
         return longest.multipliedBy(2);
     }
 
-    /** So long at most are shorter scenarios looked for, on a real store, for all rules of a run. */
+    /** The time budget for shrinking on a real store, shared by all rules of a run. */
     public Duration shrinking() {
         return longest.multipliedBy(3);
     }
 
-    /** For one rule. */
+    /** The time budget for shrinking the failure of one rule. */
     public Duration shrinking(boolean byProcesses) {
         return longest.multipliedBy(byProcesses ? 10 : 2).dividedBy(5);
     }
 
-    /** The short lease as this store can give it, or a multiple. */
+    /** A multiple of the short lease, adjusted to the leases that the store supports. */
     public Duration shortLease(Guarantees guarantees, int times) {
         return fit(shortLease.multipliedBy(times), guarantees);
     }
 
-    /** A lease that does not end while something is looked at. */
+    /** A lease that does not expire during a test. */
     public Duration longLease(Guarantees guarantees) {
         return fit(longest.multipliedBy(3), guarantees);
     }

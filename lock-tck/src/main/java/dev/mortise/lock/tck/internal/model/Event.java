@@ -4,15 +4,15 @@ package dev.mortise.lock.tck.internal.model;
  * One call, as its caller saw it. All times are readings of one monotonic clock in nanoseconds; on one machine all
  * processes share it.
  *
- * @param attempt the number of the attempt; for a read or write, of the lease that it was done under
+ * @param attempt the number of the attempt; for a read or write, that of the lease under which it ran
  * @param other for an adoption, the attempt that it takes over
- * @param returned when the answer came; {@link Long#MAX_VALUE} if none ever did
- * @param token of the grant; for a read or write, that of the lease
- * @param since of the grant
- * @param lease of the grant, or the one asked for, in nanoseconds
- * @param late so much later than the store gave it did the answer come, at least
+ * @param returned when the response arrived; {@link Long#MAX_VALUE} if none did
+ * @param token the grant's token; for a read or write, the lease's token
+ * @param since the grant's since; for a write, the version that it was based on
+ * @param lease the granted or else the requested lease, in nanoseconds
+ * @param late the delay that the kit injected into the response
  * @param batch how many grants were in the same renewal
- * @param value what was read, or was written and grew from the read of {@code since}; the rest of a refusal
+ * @param value the version that was read or written; for a refusal, the holder's remaining time, or -1
  */
 public record Event(
         int client,
@@ -38,34 +38,34 @@ public record Event(
         FOREIGN_RENEW,
         ADOPT,
         EVICT,
-        /** Requests for the name waited in the store: no call that was made meanwhile was carried out before its end. */
+        /** The store blocked requests for the name: no call made during this event executed before its end. */
         HOLD_UP,
-        /** A fault lasted from its call to its answer; its name stands for the lock's. Of no client: -1. */
+        /** A fault lasted from {@code invoked} to {@code returned}. The name is the fault's, and the client is -1. */
         FAULT,
-        /** The client's process stood still. Of no attempt: -1. */
+        /** The client's process was paused. The attempt is -1. */
         STOP,
-        /** The client's process was killed, and gone at the answer. Of no attempt: -1. */
+        /** The client's process was killed, and had exited by {@code returned}. The attempt is -1. */
         KILL,
         READ,
         WRITE,
-        /** The client was told, or saw, that its lease was over. */
+        /** The client stopped relying on its lease. */
         LOST
     }
 
-    /** What the caller knows. */
+    /** The result of a call, as far as the caller knows it. */
     public enum Outcome {
         DONE,
-        /** The store said no: held, ended, false, empty. */
+        /** A negative response: held, ended, false or empty. */
         REFUSED,
         UNKNOWN
     }
 
-    /** From when the holder must not count on the lease, as the client counts it. */
+    /** The holder's deadline, computed as the client computes it. */
     public long deadline() {
         return since + lease - margin(lease);
     }
 
-    /** For clocks of different speed, and coarse ones; the client's own. */
+    /** The margin for clock drift and clock resolution; the client uses the same formula. */
     public static long margin(long lease) {
         return lease / 100 + 2_000_000;
     }

@@ -32,7 +32,7 @@ final class ExclusionChecks {
                             claim + " was granted " + ms(last.claimEnd - claim.claimStart) + " before the deadline of "
                                     + last);
                     Rule cause = cause(last, claim.first.invoked(), false);
-                    // Not what was asked of the lock, but what was done to the one before.
+                    // Also report the rule that explains why the earlier claim ended too soon.
                     if (cause != Rule.R3_2 && context.faults.isEmpty()) {
                         context.report(cause, claim + " was granted while " + last + " was live");
                     }
@@ -47,10 +47,10 @@ final class ExclusionChecks {
         }
     }
 
-    /** A live claim was found to be gone. What was done to it tells which rule that breaks. */
+    /** Reports that a live claim was gone. The calls made during the claim decide which rule that breaks. */
     void reportEarlyEnd(ClaimState claim, Event seen, String what) {
         if (!context.faults.isEmpty()) {
-            return; // It may have been the fault. Whoever is told so counts on nothing any more.
+            return; // The fault may have ended the claim, and a holder that learns of this stops relying on it.
         }
         List<ClaimState> all = context.byName.getOrDefault(claim.first.name(), List.of());
         for (ClaimState other : all) {
@@ -58,7 +58,7 @@ final class ExclusionChecks {
                     && other.granted
                     && other.first.returned() >= claim.claimStart
                     && other.first.returned() <= seen.returned()) {
-                return; // It was given to another: that is told as such.
+                return; // Another claim was granted meanwhile, which is reported as an overlap.
             }
         }
         context.report(cause(claim, seen.invoked(), seen.batch() > 1), what);
@@ -91,7 +91,7 @@ final class ExclusionChecks {
         return hasOlder(claim) ? Rule.R3_5 : Rule.R3_2;
     }
 
-    /** Whether its client had another claim when it was granted. */
+    /** Whether the claim's client may have had a live claim on another name when it requested this one. */
     boolean hasOlder(ClaimState claim) {
         for (ClaimState other : context.claims.values()) {
             if (other != claim

@@ -8,7 +8,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Says which rules apply to a history with faults, and under which rule of chapter 6 a violation is reported. A rule
+ * Decides which rules apply to a history with faults, and under which rule of chapter 6 a violation is reported. A rule
  * without a row assumes a healthy store.
  */
 public final class FaultTable {
@@ -22,7 +22,10 @@ public final class FaultTable {
 
     private enum Where {
         EVERYWHERE,
-        /** Only in a {@code FaultRun}, which injects one fault, sees each SPI call, and allows time for recovery. */
+        /**
+         * The row applies only in a {@code FaultRun}, which injects one fault, records each SPI call, and allows time
+         * for recovery.
+         */
         ONE_FAULT
     }
 
@@ -55,10 +58,13 @@ public final class FaultTable {
         return row == null ? null : row.reportedAs;
     }
 
-    /** The same for a schedule of client processes, which has any number of faults. */
+    /**
+     * The rule to report for a violation in a schedule of client processes, which has any number of faults, or null if
+     * the violation is allowed.
+     */
     public static @Nullable Rule inSchedule(Rule broken, Set<StoreEvent> events, Guarantees declared) {
         if (events.isEmpty()) {
-            // An unanswered acquire left a claim that blocks the other clients.
+            // An acquire without a response left a claim that blocks the other clients.
             return broken == Rule.C7_1 ? Rule.R6_4 : broken;
         }
         if (broken == Rule.R6_4 && events.contains(StoreEvent.STORE_CLOCK_STEP)) {

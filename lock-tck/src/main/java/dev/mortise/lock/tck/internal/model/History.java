@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
-/** What happened in one scenario: calls with their times, and what should never be thrown. For any thread. */
+/** The timed calls of one scenario, with the exceptions and violations observed while it ran. Thread-safe. */
 public final class History {
     private final List<Event> events = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
@@ -19,12 +19,12 @@ public final class History {
         events.add(event);
     }
 
-    /** What a call threw that no call may throw. */
+    /** Records an exception that no call may throw. */
     public synchronized void failed(String what) {
         failures.add(what);
     }
 
-    /** What a call threw that had no answer; the last of each kind. */
+    /** Records the exception of a call that got no response. Only the last one per operation is kept. */
     public synchronized void unanswered(Event.Op op, String what) {
         unanswered.put(op, what);
     }
@@ -33,12 +33,12 @@ public final class History {
         return Map.copyOf(unanswered);
     }
 
-    /** A rule seen broken while it happened, which the events do not show. */
+    /** Records a violation that was observed directly and cannot be derived from the events. */
     public synchronized void broken(Finding finding) {
         seen.add(finding);
     }
 
-    /** A rule was put to the test in a way that the events do not show. */
+    /** Records that a rule was exercised in a way that the events do not show. */
     public synchronized void tried(Rule rule) {
         tries.merge(rule, 1, Integer::sum);
     }
@@ -62,9 +62,9 @@ public final class History {
     }
 
     /**
-     * A rule that was broken, and how it was seen.
+     * A violation of a rule, with a description.
      *
-     * @param name of the lock that it is about; empty if not of one
+     * @param name the lock concerned, or empty if it concerns no single lock
      */
     public record Finding(Rule rule, String what, String name) {
         public Finding(Rule rule, String what) {
@@ -72,7 +72,7 @@ public final class History {
         }
     }
 
-    /** The calls in the order of time, in milliseconds from the first, a column for each client. */
+    /** Formats the calls in time order, in milliseconds from the first, with one column per client. */
     public String timeline() {
         List<Event> sorted = events();
         StringBuilder text = new StringBuilder();

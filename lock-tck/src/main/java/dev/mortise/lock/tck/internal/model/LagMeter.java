@@ -6,14 +6,14 @@ import java.util.Deque;
 import java.util.concurrent.TimeUnit;
 
 /**
- * How late this machine is: a store on it ends leases by as much later than it would. For any thread; its own one looks every
- * few milliseconds, and remembers the last minutes.
+ * Measures this machine's scheduling delay, by which a local store may end leases late. A background thread samples it
+ * every 5 ms and keeps the last five minutes. Thread-safe.
  */
 public final class LagMeter implements AutoCloseable {
     private static final long STEP = TimeUnit.MILLISECONDS.toNanos(5);
     private static final long REMEMBERED = TimeUnit.MINUTES.toNanos(5);
 
-    /** Who ends a lease, who writes it down, who tells of it and who hears it are late one after the other. */
+    /** Four steps can each be delayed: detecting an expiry, storing it, sending the notification and receiving it. */
     private static final int HANDS = 4;
 
     private final Deque<Late> all = new ArrayDeque<>();
@@ -34,12 +34,12 @@ public final class LagMeter implements AutoCloseable {
                 add(new Late(now, now - before - STEP));
             }
         } catch (InterruptedException e) {
-            // Closed.
+            // The meter was closed.
         }
     }
 
     private synchronized void add(Late late) {
-        // Of those that came before, the smaller ones will never be the largest.
+        // An earlier, smaller sample can never be the maximum again.
         while (!all.isEmpty() && all.peekLast().by <= late.by) {
             all.removeLast();
         }
@@ -49,7 +49,7 @@ public final class LagMeter implements AutoCloseable {
         }
     }
 
-    /** In nanoseconds, at the worst moment of what happened there. */
+    /** Returns the delay to allow for, in nanoseconds, based on the worst sample since the history began. */
     public synchronized long during(History history) {
         long begun = history.events().stream().mapToLong(Event::invoked).min().orElse(Long.MAX_VALUE);
         return HANDS

@@ -17,9 +17,9 @@ final class Quarantines {
     /**
      * Whether a disturbed claim may still have been in quarantine at the refusal.
      *
-     * @param events in the order of their calls
+     * @param events the history, ordered by start time
      * @param from when the claim was requested
-     * @param until its latest end, without a quarantine
+     * @param until the claim's latest end, without a quarantine
      * @param length the longest quarantine
      */
     static boolean excuse(List<Event> events, Event refusal, long from, long until, long length) {

@@ -30,7 +30,7 @@ final class RefusalChecks {
         checkRefusals();
     }
 
-    /** What may have been live in the store when the fault began, or was asked for while it lasted, may end later. */
+    /** Extends the possible interval of each claim that may have been live at the fault, or was requested during it. */
     private void extendAffectedClaims(Event fault) {
         boolean forgets = this.forgets.test(fault.name());
         for (ClaimState claim : context.claims.values()) {
@@ -38,7 +38,7 @@ final class RefusalChecks {
             if (claim.first.invoked() >= fault.returned() || (before && !forgets)) {
                 continue;
             }
-            // Of one whose answer was lost the request itself may come later than its undoing.
+            // An acquire without a response may reach the store after its own undo.
             boolean inFlight = claim.first.outcome() == Outcome.UNKNOWN && claim.first.returned() >= fault.invoked();
             long settled = confirmedEnd(claim, fault.returned());
             claim.possibleEnd = Math.max(
@@ -49,7 +49,7 @@ final class RefusalChecks {
         }
     }
 
-    /** When it was over for certain, by an answer to what was asked after this time. */
+    /** Returns when a call that started after this time confirmed the claim's end, or {@code Long.MAX_VALUE}. */
     private long confirmedEnd(ClaimState claim, long after) {
         for (Event e : context.events) {
             if (e.attempt() == claim.first.attempt() && e.invoked() >= after && e.outcome() != Outcome.UNKNOWN) {
@@ -65,7 +65,7 @@ final class RefusalChecks {
         return context.faults.stream().anyMatch(f -> e.invoked() <= f.returned() && e.returned() >= f.invoked());
     }
 
-    /** A refusal needs somebody who may hold the lock. */
+    /** Checks that each refusal overlaps a claim that may have been live. */
     private void checkRefusals() {
         for (Event e : context.events) {
             if (e.op() != Op.ACQUIRE || e.outcome() != Outcome.REFUSED) {
@@ -139,7 +139,7 @@ final class RefusalChecks {
                                 context.freedWithin.applyAsLong(claim.first.lease())));
     }
 
-    /** That a lock was got shows that it had been given up as it should. */
+    /** Counts the rules that this grant exercised: it shows that the earlier claims ended as required. */
     private void countFreedClaims(Event e, List<ClaimState> all) {
         for (ClaimState claim : all) {
             if (claim.first.attempt() == e.attempt() || claim.possibleEnd > e.invoked()) {

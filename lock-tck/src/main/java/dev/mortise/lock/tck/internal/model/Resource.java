@@ -5,11 +5,11 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a lock protects, done right: every access, also a read, comes with a token, and one that is smaller than the
- * largest seen is refused. Not for several threads.
+ * A correctly fenced resource. Every read and write carries a token, and a token smaller than the largest seen is
+ * rejected. Not thread-safe.
  */
 public class Resource {
-    /** The number of the last write; and the largest token seen. */
+    /** The number of the last write. */
     private long version;
 
     private long largest;
@@ -23,7 +23,7 @@ public class Resource {
         return true;
     }
 
-    /** A read, under a lease: what it read, as an event. */
+    /** Reads under the event's lease. Returns an event with the version read, or the given event if it was rejected. */
     public Event read(Event event) {
         if (!admits(event.token(), false)) {
             return event;
@@ -35,7 +35,7 @@ public class Resource {
         return done(event).value(version);
     }
 
-    /** A write of what was made of the same lease's last read; null if there is none. */
+    /** Writes an update based on the same lease's last read. Returns null if that lease has not read. */
     public @Nullable Event write(Event event) {
         Long base = read.get(event.attempt());
         if (base == null) {

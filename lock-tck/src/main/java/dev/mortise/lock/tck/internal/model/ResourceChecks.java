@@ -18,9 +18,9 @@ final class ResourceChecks {
     }
 
     /**
-     * Every number is written once, so that what was written after what is a chain: a number from which two others were
-     * made, or which was read when another had taken its place, is an update that was lost. A write without answer was done
-     * if its number was read.
+     * Each version is written once, so the versions must form a chain. An update was lost if two writes were based on
+     * the same version, or if a read returned a version that had already been replaced. A write without a response
+     * counts as done if its version was read.
      */
     void check() {
         Set<String> read = new HashSet<>();

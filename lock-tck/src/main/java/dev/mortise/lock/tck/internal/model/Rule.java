@@ -1,8 +1,8 @@
 package dev.mortise.lock.tck.internal.model;
 
 /**
- * The rules, as in {@code docs/spec.md}: number, what MUST hold, why, what of {@link
- * dev.mortise.lock.spi.Guarantees} it depends on, and what to look at when a backend breaks it.
+ * The rules of {@code docs/spec.md}. Each has a requirement, its reason, its scope in terms of
+ * {@link dev.mortise.lock.spi.Guarantees}, and hints on what to check when a backend breaks it.
  */
 public enum Rule {
     R0_1(
@@ -552,7 +552,7 @@ public enum Rule {
         this.check = check;
     }
 
-    /** As in spec.md: 2.3 of a backend, C3.2 of the client. */
+    /** The number as in spec.md, such as 2.3 for a backend rule or C3.2 for a client rule. */
     public String number() {
         String n = name().replace('_', '.');
         return n.startsWith("R") ? n.substring(1) : n;

@@ -15,16 +15,15 @@ import java.util.zip.ZipOutputStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The classes that a client process loads, as its JVM has parsed them: about half of the processor time that the next one
- * takes to start (JEP 350). One for all client processes that this JVM starts: clients of other stores load another driver,
- * and all else is the same. Made by a process that is started for it, and deleted when this JVM ends. Without it everything
- * works as well, only slower. For any thread.
+ * A class-data sharing archive (JEP 350) that roughly halves the CPU time that a client process needs to start. All
+ * client processes of this JVM share it, because those of different stores differ only in their driver. A dedicated
+ * process creates it, and it is deleted when this JVM exits. Without it, processes just start more slowly. Thread-safe.
  */
 final class ClassArchive {
-    /** A class path with more than that is not one of classes alone: somebody's home, perhaps. */
+    /** A class path directory with this many files holds more than classes; it may be a home directory. */
     private static final int MOST_FILES = 20_000;
 
-    /** The status of a process that was killed: the signal's number and 128. */
+    /** The exit status after SIGKILL: 128 plus the signal's number. */
     private static final int KILLED = 128 + 9;
 
     private static final int MOST_FAILURES = 3;
@@ -40,14 +39,16 @@ final class ClassArchive {
 
     interface Maker {
         /**
-         * Starts a process with these options, and has it end by itself.
+         * Runs a process with these JVM options, and lets it exit normally.
          *
          * @return its exit status
          */
         int run(List<String> options) throws IOException, InterruptedException;
     }
 
-    /** Makes it, unless somebody has or does. Returns when it is there, or cannot be had. */
+    /**
+     * Creates the archive, unless another call has or is doing so. Returns when it exists or the attempt has failed.
+     */
     void make(Maker maker) {
         CompletableFuture<Void> mine = new CompletableFuture<>();
         CompletableFuture<Void> first;
@@ -66,15 +67,15 @@ final class ClassArchive {
             String classPath = classPath();
             again = true;
             int status = maker.run(options("ArchiveClassesAtExit", classPath));
-            // A JVM that is no HotSpot may have made none.
+            // A JVM other than HotSpot may not have written an archive.
             if (status == 0 && Files.exists(file())) {
                 options = options("SharedArchiveFile", classPath);
             }
             again = status == KILLED;
         } catch (IOException | RuntimeException | InterruptedException e) {
-            // If it is not for the archive alone, those that start without one say so.
+            // If the failure is not specific to the archive, the processes that start without it will report it.
         } finally {
-            // Killed with the kit that it was for, or not let in by its store: for another one it may be made.
+            // The process was killed when its run closed, or could not connect to its store. Another run may try again.
             synchronized (this) {
                 if (again && ++failures < MOST_FAILURES) {
                     making = null;
@@ -84,7 +85,7 @@ final class ClassArchive {
         }
     }
 
-    /** Options of any other. */
+    /** The JVM options for a client process, which include the archive if it exists. */
     List<String> clientOptions() {
         return options;
     }
@@ -104,7 +105,7 @@ final class ClassArchive {
         try {
             Processes.deleteAll(folder);
         } catch (IOException e) {
-            // A process that is about to end may be at it still; it lies among other temporary files.
+            // An exiting process may still be using the files. They stay in the temporary directory.
         }
     }
 
@@ -112,12 +113,12 @@ final class ClassArchive {
         return folder().resolve("classes.jsa");
     }
 
-    /** What a JVM thinks of the archive must not stand on its output, which is the client's. */
+    /** Logging is disabled, because JVM messages about the archive would corrupt the client's standard output. */
     private List<String> options(String archive, String classPath) throws IOException {
         return List.of("-XX:" + archive + "=" + file(), "-Xlog:disable", "-cp", classPath);
     }
 
-    /** An archive knows no folders: each is a jar here. */
+    /** Returns the class path with each directory packed into a jar, because an archive supports only jars. */
     private String classPath() throws IOException {
         List<String> paths = new ArrayList<>();
         for (String each : System.getProperty("java.class.path").split(File.pathSeparator, -1)) {

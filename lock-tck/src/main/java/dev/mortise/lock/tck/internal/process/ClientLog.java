@@ -45,7 +45,7 @@ final class ClientLog {
     private final Map<Integer, String[]> writing = new HashMap<>();
     private final Set<Integer> held = new HashSet<>();
 
-    /** By name of the lock: when this client had it last. */
+    /** When this client last held each lock, by name. */
     private final Map<String, Long> had = new HashMap<>();
 
     private final long length;
@@ -164,7 +164,7 @@ final class ClientLog {
                     history.tried(Rule.R6_8);
                 }
                 add(attempt, Op.LOST, Outcome.DONE, at, at);
-                // A renewal may have been on its way, which nobody heard of.
+                // A renewal may have been in flight, and its response was never logged.
                 long before = Long.parseLong(w[3]);
                 long sent = at;
                 for (Span stop : stops) {

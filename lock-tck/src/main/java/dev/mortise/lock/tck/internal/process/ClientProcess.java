@@ -36,40 +36,42 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A program with one client, which does what it is told by lines on its standard input, to be stopped and killed from
- * outside. What it does is written to a file at once, a line before each call and one after it, so that a kill leaves all
- * that was known; {@link Processes} reads it. It ends when its standard input does, and so with the process that started it.
+ * A program that runs one client, so that the kit can pause and kill it. It executes commands from standard input, and
+ * exits when that closes, and thus with its parent. It logs each call to a file, unbuffered, before and after making
+ * it, so that a kill loses nothing. {@link ClientLog} parses the file.
  *
- * <p>Arguments: what names begin with, lease in milliseconds, file, class and argument of the resource (empty for a file
- * beside that one), for how many milliseconds it tries to connect. First lines, in Base64 because anything may be in them: URI and options of the store, which others on the
- * machine must not see, to an empty one. It answers {@code ready} with its clock, or {@code unavailable} with the store
- * and what it said, both in Base64, and ends. Lines: a number, what to do, and what that needs. It answers {@code ok} with the
- * number when it is done.
+ * <p>The arguments are: the prefix of lock names, the lease in milliseconds, the log file, the class and argument of
+ * the resource (empty for a {@link FileResource} beside the log), and the connect timeout in milliseconds.
  *
- * <p>A grant reads the resource, and a release writes what was made of that, as users do; a holder that has lost its lease
- * writes all the same, because it may not know.
+ * <p>The input starts with the store's URI and options, which other users of the machine must not see. Each is one line
+ * in Base64, because it may contain any character; an empty line ends them. The process responds {@code ready} with its
+ * clock reading, or exits after {@code unavailable} with the store and the error, both in Base64. Each further line has
+ * a number, a command and its arguments. The process responds {@code ok} with the number when the command has finished.
+ *
+ * <p>Like an application, the client reads the resource after a grant and writes an update before a release. A holder
+ * that has lost its lease still writes, because it may not know of the loss.
  */
 public class ClientProcess {
 
-    /** So many times as long is a lock asked for at the end where the store says neither yes nor no: it may be slow. */
+    /** The final acquire waits this many times longer if the store has not responded, because it may be slow. */
     static final int PATIENT = 3;
 
-    /** How often each lease is looked at, in milliseconds. */
+    /** The interval at which each lease is sampled, in milliseconds. */
     private static final int LOOK = 10;
 
-    /** So many looks later at the latest the client's listener has been told of a renewal. */
+    /** The number of samples within which the client's listener is notified of a renewal. */
     private static final int TOLD = 50;
 
     private final String[] arguments;
     private final PrintStream out = System.out;
     private final ExecutorService pool = Executors.newCachedThreadPool(Threads.factory("step"));
 
-    /** The lease of each name that was granted last, until it is released. */
+    /** The most recently granted lease of each name, until it is released. */
     private final Map<String, Held> latest = new ConcurrentHashMap<>();
 
     private final Queue<Held> watched = new ConcurrentLinkedQueue<>();
 
-    /** What was begun last for a name; the next for it comes after that. */
+    /** The last command started for each name. The next command for that name runs after it. */
     private final Map<String, CompletableFuture<Void>> turns = new ConcurrentHashMap<>();
 
     private final AtomicInteger running = new AtomicInteger();
@@ -89,14 +91,14 @@ public class ClientProcess {
         long seen;
         long end;
         long latestEnd;
-        /** When it was held after its deadline, and by how much; zero if it was not. */
+        /** When the lease was seen held after its deadline, or zero. {@code lateBy} is the excess. */
         long late;
 
         long lateBy;
         int lateLooks;
         final AtomicInteger renewals = new AtomicInteger();
 
-        /** How many there were at the last look. */
+        /** The number of renewals at the last sample. */
         int seenRenewals;
 
         @Nullable
@@ -119,13 +121,13 @@ public class ClientProcess {
         new ClientProcess(arguments).run();
     }
 
-    /** For a client of the kit's own tests that is wrong. */
+    /** The kit's own tests override this to simulate a faulty client. */
     public boolean isHeld(Lease lease) {
         return lease.isHeld();
     }
 
     public final void run() throws Exception {
-        // What a library prints is no answer.
+        // Keep the output of libraries out of the responses.
         System.setOut(System.err);
         Map<String, String> options =
                 new HashMap<>(Map.of("lease", lease / 1_000_000 + "ms", "call-timeout", lease / 4_000_000 + "ms"));
@@ -156,7 +158,7 @@ public class ClientProcess {
             warmUp();
             file = opened;
             Threads.start("looks", this::watch);
-            // To be compared with the clock of the process that reads the histories.
+            // The parent checks this reading against its own clock.
             answer("ready " + System.nanoTime());
             for (String line = in.readLine(); line != null; line = in.readLine()) {
                 begin(line.split(" ", -1));
@@ -165,12 +167,12 @@ public class ClientProcess {
         Runtime.getRuntime().halt(0);
     }
 
-    /** The lock by which each process gets warm. */
+    /** The name of the lock that each process uses to warm up. */
     public static String warmUpLock(String prefix) {
         return prefix + "warm";
     }
 
-    /** What is done for the first time takes a large part of a short lease. */
+    /** Runs a few calls in advance, because a first call in a cold JVM takes a large part of a short lease. */
     private void warmUp() throws InterruptedException {
         String name = warmUpLock(arguments[0]);
         for (int i = 0; i < 3; i++) {
@@ -182,7 +184,7 @@ public class ClientProcess {
         watched.clear();
     }
 
-    /** On a busy machine, or in the middle of a fault, the store may not answer within so short a call timeout at once. */
+    /** Connects with retries: on a busy machine or during a fault, the store may miss the short call timeout. */
     private LockClient connect(String uri, Map<String, String> options) throws InterruptedException {
         long until = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[5]));
         while (true) {
@@ -281,7 +283,7 @@ public class ClientProcess {
         return accessed;
     }
 
-    // ---------------------------------------------------------------------------------------------- what it is told
+    // Commands
 
     private String acquire(String[] words) {
         int attempt = Integer.parseInt(words[2]);
@@ -289,7 +291,11 @@ public class ClientProcess {
         return acquire(attempt, words[3], patience, new AtomicReference<>()) == null ? "none" : "granted";
     }
 
-    /** @param unanswered is given what was thrown, or else null */
+    /**
+     * Returns the lease, or null if it was not granted.
+     *
+     * @param unanswered receives the exception, or null if there was none
+     */
     private @Nullable Held acquire(
             int attempt, String name, Duration patience, AtomicReference<@Nullable Exception> unanswered) {
         long asked = System.nanoTime();
@@ -309,7 +315,7 @@ public class ClientProcess {
         }
         if (lease.isEmpty()) {
             long now = System.nanoTime();
-            // One that stood still gets nothing also when it was granted the lock, if its lease is over by now.
+            // A paused process also gets an empty result if the lock was granted but the lease has since expired.
             boolean stood = stoodStill - asked >= 0 || now - looked > this.lease / 4;
             note(stood ? "unknown" : "refused", attempt, now, "");
             return null;
@@ -332,7 +338,7 @@ public class ClientProcess {
         return held;
     }
 
-    /** Until it is had, or the time is over; which is longer as long as there is no answer. */
+    /** The final acquire: retries until granted or timed out. The timeout is longer while there is no response. */
     private String last(String[] words) throws InterruptedException {
         int attempt = Integer.parseInt(words[2]);
         String name = words[3];
@@ -352,7 +358,7 @@ public class ClientProcess {
                 return "granted";
             }
             answered |= unanswered.get() == null;
-            // There are a thousand numbers of attempts for this.
+            // The pause keeps the retries within the 1,000 attempt numbers reserved for them.
             TimeUnit.NANOSECONDS.sleep(wait / 300);
         }
     }
@@ -397,7 +403,7 @@ public class ClientProcess {
             return "";
         }
         int attempt = held.attempt;
-        // No other has this number.
+        // The value is unique across all writes.
         long value = attempt * 1_000L + ++held.writes;
         note("write", attempt, System.nanoTime(), held.lease.token() + " " + base + " " + value);
         try {
@@ -406,7 +412,7 @@ public class ClientProcess {
             held.base = accepted ? Long.valueOf(value) : base;
         } catch (Exception e) {
             note("unwritten", attempt, System.nanoTime(), "");
-            // What is there now, it does not know.
+            // The resource's current value is unknown.
             held.base = null;
         }
         return "";
@@ -423,7 +429,7 @@ public class ClientProcess {
         try {
             boolean live = held.lease.release();
             long now = System.nanoTime();
-            // After its deadline it is the client that says so, and the store was not asked.
+            // After the deadline, a result of false comes from the client and not from the store.
             note(live ? "released" : now < held.end && !held.over ? "gone" : "unreleased", attempt, now, "");
         } catch (LockStoreException e) {
             note("unreleased", attempt, System.nanoTime(), "");
@@ -448,7 +454,7 @@ public class ClientProcess {
         }
     }
 
-    /** Ends all waits, leases and looks of a scenario; the next begins after it. */
+    /** Waits for all commands, releases all leases and stops sampling them, so that the next scenario can start. */
     private void finish() {
         while (true) {
             int before = running.get();
@@ -485,7 +491,7 @@ public class ClientProcess {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------ what it sees
+    // Sampling of leases
 
     private void onEvent(LockEvent event) {
         if (event.kind() != LockEvent.Kind.RENEWED && event.kind() != LockEvent.Kind.UNCERTAIN) {
@@ -515,7 +521,7 @@ public class ClientProcess {
         }
     }
 
-    /** What the client says of a lease, against what it said before. */
+    /** Samples a lease, and logs how its state differs from the previous sample. */
     private void watch(Held held) {
         synchronized (held) {
             int renewals = held.renewals.get();
@@ -544,7 +550,7 @@ public class ClientProcess {
                 held.latestEnd = Long.MAX_VALUE;
                 note("again", held.attempt, before, "");
             } else if (before >= held.latestEnd && renewals == held.seenRenewals) {
-                // Unless a renewal came in time: the listener is told of it, perhaps a little later.
+                // This is a violation unless a renewal arrived in time, which the listener may report a little later.
                 held.late = before;
                 held.lateBy = before - held.latestEnd;
                 held.lateLooks = 0;
@@ -561,7 +567,7 @@ public class ClientProcess {
         }
     }
 
-    /** Whether it turns out that a renewal had come in time. */
+    /** Clears a suspected overrun of the deadline if a renewal is reported in time, and otherwise logs it. */
     private void late(Held held, int renewals) {
         if (renewals != held.seenRenewals) {
             held.late = 0;

@@ -12,8 +12,8 @@ import java.util.HexFormat;
 import java.util.OptionalLong;
 
 /**
- * A file for each lock, with the largest token seen and the number. It is for processes that are killed, and not for a
- * machine that is, so that nothing waits for the disk.
+ * A resource with one file per lock, which holds the largest token seen and the number. It must survive killed
+ * processes but not a machine crash, so it never syncs to disk.
  */
 public class FileResource implements ProtectedResource {
     private final Path folder;
@@ -38,9 +38,9 @@ public class FileResource implements ProtectedResource {
     }
 
     /**
-     * Reads, and writes if there is something to write.
+     * Reads the number, and replaces it if {@code value} is positive.
      *
-     * @return what was there; negative if it was refused
+     * @return the previous number, or -1 if the token was rejected
      */
     private synchronized long access(String name, long token, long value) throws IOException {
         Path path = folder.resolve("resource-" + HexFormat.of().formatHex(name.getBytes(StandardCharsets.UTF_8)));
@@ -54,7 +54,7 @@ public class FileResource implements ProtectedResource {
             if (!admits(token, largest)) {
                 return -1;
             }
-            // In one call: whoever is killed has made it or has not.
+            // Use a single write, so that a kill cannot leave a partial update.
             content.clear();
             content.putLong(Math.max(token, largest)).putLong(value > 0 ? value : before);
             file.write(content.flip(), 0);

@@ -55,7 +55,7 @@ final class ProcessClient {
                 }
             }
         } catch (IOException e) {
-            // It was killed.
+            // The process was killed.
         }
         asked.values().forEach(answer -> answer.complete(""));
     }

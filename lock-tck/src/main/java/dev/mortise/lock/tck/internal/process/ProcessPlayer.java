@@ -32,7 +32,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
-/** Plays one schedule on client processes, stopping and killing them and injecting store faults as its steps say. */
+/** Plays one schedule on client processes. Its steps also pause and kill them, and inject store faults. */
 final class ProcessPlayer {
     /** Attempt numbers reserved for each final acquire. */
     private static final int LAST_ATTEMPTS = 1_000;
@@ -141,7 +141,7 @@ final class ProcessPlayer {
         }
     }
 
-    /** The first client that can detaches its lease, and the heir adopts it. */
+    /** The first running client that holds the lock detaches its lease, and the heir adopts it. */
     private void adopt(int heir, String name) throws IOException, InterruptedException {
         if (!guarantees.outlivesClient()) {
             return;
@@ -197,7 +197,7 @@ final class ProcessPlayer {
         try {
             member.signal("STOP");
         } finally {
-            // Even after an interrupt, or the process would stay stopped.
+            // Schedule the resume even after an interrupt, or the process would stay paused.
             Clock.MACHINE.at(from + nanos, () -> {
                 try {
                     synchronized (member) {
@@ -276,7 +276,7 @@ final class ProcessPlayer {
                 });
     }
 
-    /** Lets all faults and stops end. */
+    /** Waits until all faults and pauses have ended. */
     private void settle() throws IOException, InterruptedException {
         try {
             faults.get();
@@ -294,7 +294,7 @@ final class ProcessPlayer {
         }
     }
 
-    /** All that was begun ends, all leases are released, and then each lock that was asked for is had once more. */
+    /** Ends all calls, releases all leases, and then checks that each requested lock can be acquired again. */
     private void finish() throws IOException, InterruptedException {
         long patience = 0;
         for (Step step : scenario.steps()) {

@@ -44,7 +44,7 @@ public final class Processes implements AutoCloseable {
     private @Nullable CompletableFuture<ProcessClient> spare;
     private CompletableFuture<Void> archiving = CompletableFuture.completedFuture(null);
 
-    /** All that were started; one that is stopped would not see that the one who goes on with it has ended. */
+    /** All started processes. They must be killed explicitly, because a paused one cannot notice its parent's exit. */
     private final Set<Process> started = ConcurrentHashMap.newKeySet();
 
     private final Thread hook = new Thread(() -> started.forEach(Process::destroyForcibly), "lock-tck-end");
@@ -55,11 +55,11 @@ public final class Processes implements AutoCloseable {
     }
 
     /**
-     * Starts no process yet.
+     * Creates the lane without starting a process.
      *
-     * @param prefix of all names
-     * @param longest how long what must happen may take
-     * @param program {@link ClientProcess}, or one that is wrong
+     * @param prefix the prefix of all lock names
+     * @param longest the timeout for anything that must eventually happen
+     * @param program {@link ClientProcess}, or a faulty variant in the kit's own tests
      */
     Processes(Store store, String prefix, Duration lease, Duration longest, Class<?> program) throws IOException {
         this.names = prefix;
@@ -92,7 +92,7 @@ public final class Processes implements AutoCloseable {
     /**
      * Starts each client process that is not running.
      *
-     * @throws LockStoreException if a client could not begin
+     * @throws LockStoreException if a client could not connect
      */
     void startAll() throws IOException, InterruptedException {
         List<CompletableFuture<ProcessClient>> starting = new ArrayList<>();
@@ -140,7 +140,7 @@ public final class Processes implements AutoCloseable {
         return ready;
     }
 
-    /** Does what can be done before the first process starts, and does not wait for it. */
+    /** Starts creating the class archive in the background. */
     void prepare() {
         CompletableFuture<Void> done = new CompletableFuture<>();
         archiving = done;
@@ -175,7 +175,10 @@ public final class Processes implements AutoCloseable {
         }
     }
 
-    /** Begins again where the store was too slow for a cold JVM on a busy machine; it lets the kit's own clients in. */
+    /**
+     * Starts a process, with retries. The store accepted the kit's own clients, so a failure to connect may only mean
+     * that a cold JVM on a busy machine timed out.
+     */
     private ProcessClient start(List<String> classes) throws IOException {
         for (int tries = 1; ; tries++) {
             try {
@@ -198,16 +201,16 @@ public final class Processes implements AutoCloseable {
                 "-XX:+UseSerialGC",
                 "-Xshare:auto",
                 "-Xmx256m",
-                // Its output is the client's, and one that is killed would leave its file.
+                // Standard output carries the responses, and a killed JVM would leave its performance data file behind.
                 "-XX:+DisplayVMOutputToStderr",
                 "-XX:-UsePerfData"));
-        // A driver unpacks its native library there, and leaves it behind when it is killed.
+        // A driver may unpack its native library there, and a killed process leaves it behind.
         command.add("-Djava.io.tmpdir=" + folder);
         System.getProperties().stringPropertyNames().stream()
                 .filter(property -> property.startsWith("org.sqlite."))
                 .forEach(property -> command.add("-D" + property + "=" + System.getProperty(property)));
         if (Runtime.version().feature() >= 22) {
-            // A driver that loads a native library would be warned of.
+            // Without this, the JVM warns when a driver loads a native library.
             command.add("--enable-native-access=ALL-UNNAMED");
         }
         command.addAll(classes);
@@ -233,14 +236,14 @@ public final class Processes implements AutoCloseable {
                     .write(where.append('\n').toString().getBytes(StandardCharsets.UTF_8));
             member.process().getOutputStream().flush();
         } catch (IOException e) {
-            // It has ended at once, which is told below.
+            // The process has already exited, which is reported below.
         }
         BufferedReader out =
                 new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
         StringBuilder said = new StringBuilder();
         String line = out.readLine();
         while (line != null && !line.startsWith("ready ") && !line.startsWith("unavailable ")) {
-            // Of the JVM, in spite of what it was told.
+            // The JVM printed this despite the options above.
             said.append(line).append('\n');
             line = out.readLine();
         }
@@ -296,7 +299,7 @@ public final class Processes implements AutoCloseable {
     public void close() throws IOException, InterruptedException {
         CompletableFuture<ProcessClient> last = spare;
         if (last != null) {
-            // So that none is started after this.
+            // Wait for the spare, so that no process starts after the others are killed.
             last.exceptionally(e -> null).join();
         }
         boolean more;

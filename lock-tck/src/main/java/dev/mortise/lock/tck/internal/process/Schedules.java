@@ -31,12 +31,12 @@ import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The scenarios of client processes, played two at a time because they mostly wait; those with faults of the store alone.
- * For one thread.
+ * Plays schedules, which are scenarios for client processes. They run in parallel lanes because they mostly wait; a
+ * schedule with store faults runs alone. Used by one thread.
  */
 public final class Schedules implements AutoCloseable {
 
-    /** For fewer scenarios it does not pay to start the processes that would play half of them. */
+    /** The number of schedules that justifies starting the processes of one more lane. */
     private static final int WORTH = 10;
 
     private final Store store;
@@ -44,7 +44,7 @@ public final class Schedules implements AutoCloseable {
     private final List<Processes> lanes = new ArrayList<>();
     private final LagMeter lag = new LagMeter();
 
-    /** Is told of each scenario, on any thread. */
+    /** Receives the result of each schedule, on any thread. */
     public interface Player {
         void played(Scenario scenario, History history, Verdict verdict);
     }
@@ -65,7 +65,7 @@ public final class Schedules implements AutoCloseable {
         }
     }
 
-    /** To be called some time before the first is played: the processes then start sooner. Returns at once. */
+    /** Starts background work that makes the processes start faster later. Returns at once. */
     public void prepare() {
         lanes.get(0).prepare();
     }
@@ -74,7 +74,7 @@ public final class Schedules implements AutoCloseable {
         return lanes.get(0).lease();
     }
 
-    /** The faults that generated scenarios have: what this store declares to survive, for exclusion or for tokens. */
+    /** The faults for generated schedules: the possible ones that exclusion or tokens are declared to survive. */
     List<Fault> faults() {
         Set<Fault> possible = store.faults().map(Faults::possible).orElse(Set.of());
         List<Fault> declared = new ArrayList<>();
@@ -92,7 +92,7 @@ public final class Schedules implements AutoCloseable {
         return ScenarioGenerator.schedules(faults()).generate(firstSeed, count);
     }
 
-    /** The fixed ones, and one with two faults in a row, which the seed chooses. */
+    /** Returns the fixed schedules, and one with two consecutive faults that the seed chooses. */
     public List<Scenario> fixed(long seed) {
         List<Scenario> all = new ArrayList<>(Scenario.processes());
         List<Fault> faults = faults();
@@ -109,9 +109,9 @@ public final class Schedules implements AutoCloseable {
     }
 
     /**
-     * Plays them.
+     * Plays the schedules.
      *
-     * @param until after this reading of the clock none is begun
+     * @param until the {@code System.nanoTime()} reading after which no schedule starts
      */
     public void play(List<Scenario> all, long until, Player player) throws IOException, InterruptedException {
         List<Scenario> left = new ArrayList<>(all);
@@ -166,7 +166,7 @@ public final class Schedules implements AutoCloseable {
         player.played(scenario, history, judge(scenario, history));
     }
 
-    /** Again, on its own. */
+    /** Replays one schedule alone. */
     public History again(Scenario scenario) throws IOException, InterruptedException {
         return new ProcessPlayer(store, guarantees, lanes.get(0), scenario).play();
     }
@@ -175,7 +175,7 @@ public final class Schedules implements AutoCloseable {
         return scenario.steps().stream().anyMatch(step -> step.kind() == Step.Kind.FAULT);
     }
 
-    /** What the history shows, as far as what befell the store is declared to be survived. */
+    /** Checks a history against the rules that apply under its faults, given the backend's declaration. */
     public Verdict judge(Scenario scenario, History history) {
         long late = lag.during(history);
         LongUnaryOperator freed =

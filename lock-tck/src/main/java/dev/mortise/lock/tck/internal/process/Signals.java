@@ -12,7 +12,7 @@ import java.util.stream.Stream;
 public final class Signals {
     private Signals() {}
 
-    /** {@link dev.mortise.lock.tck.Faults#signal}. */
+    /** Implements {@link dev.mortise.lock.tck.Faults#signal}. */
     public static void send(String name, long pid) {
         try {
             int code = new ProcessBuilder("kill", "-s", name, String.valueOf(pid))
@@ -38,7 +38,7 @@ public final class Signals {
         }
     }
 
-    /** Whether a thread of it is neither stopped nor dead, see proc(5). Where there is no /proc nobody can tell. */
+    /** Whether the process has a thread that is neither stopped nor dead; see proc(5). False without /proc. */
     private static boolean runs(long pid) {
         try (Stream<Path> threads = Files.list(Path.of("/proc", String.valueOf(pid), "task"))) {
             for (Path thread : threads.toList()) {
@@ -50,7 +50,7 @@ public final class Signals {
             }
             return false;
         } catch (IOException | UncheckedIOException e) {
-            // A thread has ended meanwhile, or all of them, or there is no such folder at all.
+            // A thread or the whole process has exited meanwhile, or this system has no /proc.
             return Files.exists(Path.of("/proc", String.valueOf(pid), "task"));
         }
     }

@@ -17,9 +17,9 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * What an operator reads first about a run, on the page, in the JSON and on the terminal.
+ * The summary of a run for an operator, shown in the HTML page, in the JSON and on the terminal.
  *
- * @param stakes the highest that the declared consistency serves; empty if a rule is broken
+ * @param stakes the highest stakes that the declared consistency serves; empty if a rule is broken
  * @param untestedRules rule numbers by reason
  * @param untestedEvents the reason, for each event that the run did not cause
  */

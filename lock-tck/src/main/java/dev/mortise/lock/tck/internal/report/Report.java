@@ -42,11 +42,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What one run found: a page for people that needs nothing beside itself, and the same as JSON for programs, whose shape is
- * described in docs/report.md.
+ * The report of one run: a self-contained HTML page, and the same content as JSON in the format that docs/report.md
+ * describes.
  */
 public final class Report {
-    /** Of the JSON. It grows when a program that reads the one before would go wrong. */
+    /** The version of the JSON format. It increases when a change would break readers of the previous one. */
     public static final int VERSION = 1;
 
     static final Map<Character, String> CHAPTERS = new TreeMap<>(Map.of(
@@ -84,10 +84,10 @@ public final class Report {
     private final @Nullable String secret;
 
     /**
-     * Of a run that is over.
+     * Creates the report of a finished run.
      *
      * @param title what was run, in a few words
-     * @param replay the command that does the same again, where {@code {}} is {@code seed=…} or {@code replay=…}
+     * @param replay the command that repeats the run, where {@code {}} stands for {@code seed=…} or {@code replay=…}
      */
     public Report(RunRecord outcome, String title, String replay, Instant started, Duration took) {
         this.outcome = outcome;
@@ -106,7 +106,7 @@ public final class Report {
                 .orElse(null);
     }
 
-    /** Both files, {@code name.html} and {@code name.json}, in a folder that is made if need be. */
+    /** Writes {@code name.html} and {@code name.json}, and creates the folder if needed. */
     public void write(Path folder, String name) throws IOException {
         Files.createDirectories(folder.resolve(name).toAbsolutePath().getParent());
         Files.writeString(folder.resolve(name + ".json"), json(), StandardCharsets.UTF_8);
@@ -144,9 +144,9 @@ public final class Report {
                 Objects.requireNonNull(Report.class.getResourceAsStream(name + ".html"), name), StandardCharsets.UTF_8);
     }
 
-    // -------------------------------------------------------------------------------------------------------- tree
+    // Report content
 
-    /** All that there is to say, in the order in which it is written; with what only the page has, or without. */
+    /** Builds the report's content in output order, for the HTML page or for the JSON. */
     private Map<String, Object> tree(boolean page) {
         Map<String, Object> all = new LinkedHashMap<>();
         all.put("format", "mortise-tck");
@@ -256,7 +256,7 @@ public final class Report {
         return word(value).replace('_', ' ');
     }
 
-    /** As Mustache can walk through it. */
+    /** Converts a map to a list that Mustache can iterate over. */
     private static List<Map<String, Object>> entries(Map<String, ?> map) {
         return map.entrySet().stream()
                 .map(each -> Map.<String, Object>of("key", each.getKey(), "value", each.getValue()))
@@ -564,9 +564,9 @@ public final class Report {
         return all;
     }
 
-    // -------------------------------------------------------------------------------------------------------- text
+    // Sanitizing
 
-    /** A part of the page that is no text. */
+    /** HTML that is inserted into the page as it is. */
     private record Raw(String html) {
         @Override
         public String toString() {
@@ -574,7 +574,7 @@ public final class Report {
         }
     }
 
-    /** Nothing in it steers a terminal or the order of letters, and no password is in it. */
+    /** Masks the password, and escapes characters that control a terminal or the text direction. */
     private @Nullable Object clean(@Nullable Object value) {
         if (value instanceof String text) {
             String open = secret == null ? text : text.replace(secret, "***");

@@ -16,10 +16,10 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * A history as a picture: a row for each client, time from left to right, in SVG that report.html has the styles of.
+ * Draws a history as SVG, with one row per client and time from left to right. The styles are in report.html.
  *
- * <p>Between a call to a server and the end of a lease lie five powers of ten, so time is not to scale: a gap is drawn as
- * wide as its logarithm, and wider where a word needs the room. The order of things is exact, and the axis has the times.
+ * <p>A lease can be five orders of magnitude longer than a call, so time is not to scale: a gap's width is logarithmic,
+ * and grows where a label needs room. The order of events is exact, and the axis shows the times.
  */
 final class Timeline {
     private static final int TEXT = 12;
@@ -29,7 +29,7 @@ final class Timeline {
     private static final int LEFT = 10;
     private static final int TOP = 8;
 
-    /** More calls than this are drawn without their words, or nobody can see the holders. */
+    /** With more events than this, renewals and refusals get no labels, which would hide the holders. */
     private static final int MANY = 60;
 
     private final List<Event> events;
@@ -44,10 +44,10 @@ final class Timeline {
     private long[] times = {};
     private double[] places = {};
 
-    /** A client, or what befalls the store: -1. Its holds lie in as many lanes as overlap. */
+    /** The row of one client, or of the store (-1). Overlapping holds are drawn in separate lanes. */
     private static final class Row {
         final List<Event> calls = new ArrayList<>();
-        /** By the time of the call; a renewal of several grants is one. */
+        /** Labels by the start time of the call. A batch renewal has one label. */
         final Map<Long, String> words = new LinkedHashMap<>();
 
         final List<List<Hold>> lanes = new ArrayList<>();
@@ -63,12 +63,12 @@ final class Timeline {
         }
     }
 
-    /** From the answer to the acquire to when its holder stops to count on it, as the kit judges it. */
+    /** The interval from the response to an acquire until its holder stops relying on the claim. */
     private static final class Hold {
         final Event grant;
         long end;
         String ending = "deadline";
-        /** The end of the lease in the store, if nothing ended it before. */
+        /** When the lease expires in the store, or when the hold ended if that was before its deadline. */
         long lease;
 
         Hold(Event grant) {
@@ -115,7 +115,7 @@ final class Timeline {
         holds.values().stream().filter(h -> h.end > h.from()).forEach(this::addToLane);
     }
 
-    /** A figure's inside: the names of the rows, which stay when the rest is scrolled, and the picture itself. */
+    /** Returns a figure's content: the row names, which stay fixed during scrolling, and the drawing. */
     static String of(History history, String id, String title) {
         Timeline timeline = new Timeline(history, id);
         return timeline.events.isEmpty() ? "" : timeline.draw(title);
@@ -182,13 +182,16 @@ final class Timeline {
         row.lanes.add(new ArrayList<>(List.of(hold)));
     }
 
-    // ------------------------------------------------------------------------------------------------------ places
+    // Layout
 
     private static long returned(Event e) {
         return e.returned() == Long.MAX_VALUE ? e.invoked() : e.returned();
     }
 
-    /** From left to right, no two words of a row over each other; {@code unit} is the width of a power of ten. */
+    /**
+     * Assigns each time an x position, so that the labels of a row do not overlap. {@code unit} is the width of one
+     * order of magnitude.
+     */
     private void place(int unit) {
         TreeSet<Long> all = new TreeSet<>();
         events.forEach(e -> {
@@ -203,7 +206,7 @@ final class Timeline {
         }
         times = all.stream().mapToLong(Long::longValue).toArray();
         places = new double[times.length];
-        // From a word's place to where the next thing in its line may be.
+        // For each line of labels, the first x position after its last label.
         Map<String, Double> free = new HashMap<>();
         Map<Long, List<String>> lines = new HashMap<>();
         Map<String, Double> widths = new HashMap<>();
@@ -239,7 +242,7 @@ final class Timeline {
     }
 
     private static double width(String label) {
-        // East Asian letters and pictures are wider.
+        // East Asian characters and emoji are wider.
         return label.codePoints().mapToDouble(c -> c < 0x1100 ? LETTER : 13).sum();
     }
 
@@ -248,7 +251,7 @@ final class Timeline {
         return places[at >= 0 ? at : Math.min(-at - 1, places.length - 1)];
     }
 
-    // ------------------------------------------------------------------------------------------------------- words
+    // Labels
 
     private String label(Event e) {
         if (events.size() > MANY && (e.op() == Op.RENEW || e.outcome() == Outcome.REFUSED) && e.client() >= 0) {
@@ -279,7 +282,8 @@ final class Timeline {
     }
 
     private static String label(Hold hold) {
-        // Some are clocks or positions in a log, of which the last digits differ; the text has all.
+        // Long tokens are timestamps or log positions that differ in their last digits. The text timeline shows them in
+        // full.
         String token = String.valueOf(hold.grant.token());
         return "token " + (token.length() > 9 ? "\u2026" + token.substring(token.length() - 6) : token);
     }
@@ -294,7 +298,7 @@ final class Timeline {
         return String.format(Locale.ROOT, ms < 10 ? "%.3f" : ms < 1000 ? "%.1f" : "%.0f", ms);
     }
 
-    // ----------------------------------------------------------------------------------------------------- drawing
+    // Drawing
 
     private String draw(String title) {
         place(14);
@@ -369,7 +373,7 @@ final class Timeline {
     }
 
     private String fill(String pattern) {
-        // Over the style sheet's.
+        // An inline style overrides the style sheet.
         return " style=\"fill: url(#" + id + "-" + pattern + ")\"";
     }
 
@@ -380,7 +384,7 @@ final class Timeline {
         out.append(text(from, TOP + TEXT - 2, "fault", label(e)));
     }
 
-    /** Where two hold at a time, from row to row. */
+    /** Highlights the intervals in which two claims hold the same lock, across their rows. */
     private void overlaps() {
         List<Hold> all = new ArrayList<>(holds.values());
         for (int i = 0; i < all.size(); i++) {
@@ -477,7 +481,7 @@ final class Timeline {
                 .replace("\"", "&quot;");
     }
 
-    /** What the eye sees, for those who listen. */
+    /** Describes the drawing for screen readers. */
     private String description() {
         List<String> said = new ArrayList<>();
         for (Event e : bands) {

@@ -30,7 +30,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
-/** What scenarios cannot show: the declaration, names, and waits, in real time and with threads. */
+/** Tests the rules that scenarios cannot: the declaration, names and waiting. They run in real time, with threads. */
 public final class BasicRules {
     private final Trial trial;
     private final Delays delays;
@@ -40,7 +40,7 @@ public final class BasicRules {
         delays = trial.settings().delays();
     }
 
-    /** A test of one rule; what it throws is what it saw. */
+    /** The test of one rule. It reports a violation by throwing {@link AssertionError}. */
     private interface Test {
         void run(BasicRules rules) throws Exception;
     }
@@ -78,7 +78,7 @@ public final class BasicRules {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- declaration
+    // Declaration and connection
 
     private void declaration() throws Exception {
         LockBackend client = trial.connect();
@@ -154,7 +154,7 @@ public final class BasicRules {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------- names
+    // Names
 
     private void namesDiffer() throws Exception {
         LockBackend one = trial.connect();
@@ -203,7 +203,7 @@ public final class BasicRules {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------- waits
+    // Waiting
 
     private void zeroPatience() throws Exception {
         LockBackend one = trial.connect();
@@ -253,7 +253,7 @@ public final class BasicRules {
             Call call = new Call(waiter::untilGranted);
             try {
                 waiter.awaitStart();
-                // At once, and when it has settled: a wake-up can be lost before and after it listens.
+                // Vary the delay, because a wake-up can be lost both before and after the waiter subscribes.
                 TimeUnit.NANOSECONDS.sleep(round * delays.shortLease().toNanos() / 3);
                 if (!expires) {
                     one.release(held);
@@ -292,7 +292,7 @@ public final class BasicRules {
     }
 
     private void interruptLeavesNothing() throws Exception {
-        // On a busy machine the first may be interrupted before it waits.
+        // On a busy machine, the first interrupt may arrive before the acquire waits.
         interruptLeavesNothing(1);
         interruptLeavesNothing(6);
     }
@@ -315,7 +315,7 @@ public final class BasicRules {
             }
             requireFree(third, held.name(), "after an interrupted wait and its release");
 
-            // Interrupted before the call, on a lock that is free.
+            // Also interrupt before the call, on a free lock.
             Claim claim = claim(name("interrupt"), held.lease());
             Call early = new Call(() -> {
                 Thread.currentThread().interrupt();
@@ -335,7 +335,7 @@ public final class BasicRules {
         Duration shortLease = delays.shortLease(g, 1);
         Claim held = claim(name("long"), trial.longLease());
         acquire(one, held);
-        // Of some stores the shortest lease is as long as others may take for anything.
+        // Add this wait to the patience: on some stores, the shortest lease is as long as the kit's general timeout.
         Duration wait = g.freedWithin(shortLease).multipliedBy(2);
         Waiter waiter = new Waiter(other, held.name(), shortLease, wait.plus(delays.longest()));
         Call call = new Call(waiter::untilGranted);
@@ -363,9 +363,9 @@ public final class BasicRules {
         }
     }
 
-    // ----------------------------------------------------------------------------------------------------- helpers
+    // Helpers
 
-    /** Waits as a client does: asks again, with a new owner, until its patience is over. */
+    /** Waits as the engine does: retries with a new owner until its patience runs out. */
     private static final class Waiter {
         private final LockBackend client;
         private final String name;
@@ -407,7 +407,7 @@ public final class BasicRules {
         }
     }
 
-    /** A call on a thread of its own. */
+    /** An acquire that runs on its own thread. */
     private static final class Call {
         private final FutureTask<Attempt> task;
         private final Thread thread;
@@ -427,14 +427,14 @@ public final class BasicRules {
             }
         }
 
-        /** However it ends, it ends. */
+        /** Requires the call to end in time, with any result or exception. */
         void end(Duration time, String late) throws Exception {
             try {
                 task.get(time.toNanos(), TimeUnit.NANOSECONDS);
             } catch (TimeoutException e) {
                 throw new AssertionError(late + " within " + time);
             } catch (ExecutionException e) {
-                // An interrupt, or no answer: both are to be undone by its caller.
+                // The call was interrupted or got no response. Either way, the caller releases the claim.
             }
         }
 

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Warnings come from {@code java.util.logging}, where {@link System.Logger} writes by default.
  */
 public final class Deployment {
-    /** With the dot: the engine's own logger reports on leases, not on the deployment. */
+    /** The trailing dot excludes the engine's own logger, which reports on leases and not on the deployment. */
     private static final String BACKEND_LOGGERS = "dev.mortise.lock.";
 
     private static final int MAX_WARNINGS = 100;
@@ -87,8 +87,8 @@ public final class Deployment {
         @Override
         public void publish(LogRecord record) {
             int level = record.getLevel().intValue();
-            // Our backends log a check that they had no permission for at INFO. Other backends have unknown logger
-            // names.
+            // Mortise's backends log at INFO when they lack permission for a check. Other backends' logger names are
+            // unknown.
             boolean relevant = String.valueOf(record.getLoggerName()).startsWith(BACKEND_LOGGERS)
                     ? level >= Level.INFO.intValue()
                     : level >= Level.WARNING.intValue()

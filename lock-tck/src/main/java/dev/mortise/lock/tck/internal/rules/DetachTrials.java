@@ -56,7 +56,7 @@ final class DetachTrials {
             require(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
             next.release(grant.claim());
         };
-        // A quarantine may begin only when somebody finds the expired claim.
+        // A quarantine may begin only when an acquire finds the expired claim.
         Check untouched = (ticket, which) -> {
             long latest = trial.latestEnd(ticket.lease());
             Trial.sleepUntil(latest);
@@ -154,7 +154,7 @@ final class DetachTrials {
         return 2;
     }
 
-    /** Empty only if the ticket's lease is over. */
+    /** Adopts the ticket. An empty result is allowed only after the ticket's deadline. */
     private static Optional<Grant> adopt(Trial trial, LockBackend heir, Grant ticket, String which) {
         Optional<Grant> adopted = heir.adopt(ticket, trial.claim(ticket.name()));
         require(adopted.isPresent() || Trial.overdue(ticket), which + " could not be adopted within its lease");

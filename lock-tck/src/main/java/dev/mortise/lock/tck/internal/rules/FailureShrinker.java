@@ -21,7 +21,10 @@ public final class FailureShrinker {
         this.runner = runner;
     }
 
-    /** Exhaustive in virtual time. On a real store, where a failure may not recur, the time budget ends it. */
+    /**
+     * Shrinks a failure, exhaustively in virtual time. On a real store, where a failure may not recur, the time budget
+     * ends the search.
+     */
     public Failure shrink(Failure failure) throws InterruptedException {
         Rule rule = failure.finding().rule();
         if (failure.scenario().steps().isEmpty()) {

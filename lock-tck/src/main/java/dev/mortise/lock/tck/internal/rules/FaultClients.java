@@ -78,11 +78,11 @@ final class FaultClients {
         try {
             return connect(6);
         } catch (RuntimeException e) {
-            return null; // Nobody is there to connect to.
+            return null; // The store is unreachable during the fault.
         }
     }
 
-    /** A client of a store that is well, which a busy machine may keep from answering at once. */
+    /** Connects to a healthy store, with retries because a busy machine can cause timeouts. */
     Recorder.Client connectWithRetries(int number) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
@@ -129,7 +129,7 @@ final class FaultClients {
         return acquire(new ClaimAttempt(client, claim(name, lease)), patience);
     }
 
-    /** Nobody ever renews or releases it. */
+    /** Acquires a claim that is never renewed or released. */
     ClaimAttempt abandon(Recorder.Client client, String name) throws InterruptedException {
         ClaimAttempt made = new ClaimAttempt(client, claim(name, shortLease));
         made.abandoned = true;
@@ -163,7 +163,7 @@ final class FaultClients {
                 target.grant = renewal.live().get(0);
             }
         } catch (RuntimeException e) {
-            // It is in the history.
+            // The recorder has added the failure to the history.
         }
     }
 
@@ -198,7 +198,10 @@ final class FaultClients {
         access(target, Op.WRITE);
     }
 
-    /** The resource is written to under whatever was granted once, also when that is over: that is what tokens are for. */
+    /**
+     * Accesses the resource with the attempt's token, even if its grant has ended, which is the case that tokens exist
+     * for.
+     */
     void access(ClaimAttempt target, Op op) {
         Grant grant = target.grant;
         if (grant == null) {
@@ -225,7 +228,7 @@ final class FaultClients {
 
     void releaseUntilAcknowledged(ClaimAttempt target) throws InterruptedException {
         if (unresponsive.contains(target.client)) {
-            return; // That has been told.
+            return; // This client has already been reported as unresponsive.
         }
         long until = System.nanoTime() + delays.longest().toNanos();
         while (!release(target)) {

@@ -41,7 +41,7 @@ final class FaultHolder {
         watcher = threads.start(this::watch);
     }
 
-    /** On a busy machine a call may have no answer, also of a store that is well. */
+    /** Acquires the lock, with retries: on a busy machine, even a call to a healthy store may time out. */
     private Lease acquire() throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
@@ -61,7 +61,7 @@ final class FaultHolder {
         while (!done) {
             long now = System.nanoTime();
             boolean held = lease.isHeld();
-            // Read last: an answer that came meanwhile counts.
+            // Read the deadline last, so that a renewal that arrived meanwhile counts.
             long deadline = client.deadline();
             if (held && now > deadline) {
                 clients.broken(
@@ -78,7 +78,7 @@ final class FaultHolder {
         }
     }
 
-    /** As long as it takes for the lease to be over, if nobody answers. */
+    /** Waits for the lease to end, as it must during a fault that blocks all responses. */
     void awaitLeaseEnd(Fault fault) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (lease.isHeld() && System.nanoTime() - until < 0) {
@@ -105,7 +105,7 @@ final class FaultHolder {
         try {
             lease.release();
         } catch (LockStoreException e) {
-            // It goes on in the background, and whether the lock is had again is asked of others.
+            // The release is retried in the background, and other clients later check that the lock is available.
         }
         locks.close();
     }

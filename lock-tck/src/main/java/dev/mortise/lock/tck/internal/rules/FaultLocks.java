@@ -32,7 +32,7 @@ final class FaultLocks {
     /** Acquired by two clients in turn, which update the protected resource. */
     static final String LOAD = "l";
 
-    /** With a running number: acquired one after another as the fault begins. */
+    /** A prefix for numbered locks, which are acquired one after another as the fault begins. */
     static final String STREAM = "s";
 
     /** Acquired and released by each client just before the fault. */
@@ -41,7 +41,10 @@ final class FaultLocks {
     /** Held throughout the fault, while another client waits for it. */
     static final String AWAITED = "w";
 
-    /** With the client's number: acquired and released at once during the fault, so the release may arrive first. */
+    /**
+     * A prefix for one lock per client, acquired and at once released during the fault, so the release may arrive
+     * first.
+     */
     static final String UNDONE = "x";
 
     /** Acquired during the fault and left to expire. */

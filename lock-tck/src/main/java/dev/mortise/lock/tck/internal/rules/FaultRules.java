@@ -31,15 +31,14 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Chapter 6: what befalls the store. Each fault that can be caused is begun and ended once, with claims in every state, and
- * what is seen then is judged by all rules at a time: by those of the declared events it must hold, and by the others it
- * must be seen broken.
+ * Tests chapter 6. Each possible fault is injected with claims in every state, and its history is checked against all
+ * rules. The guarantees declared for its event must hold, and the undeclared ones must be observed to break.
  */
 public final class FaultRules {
-    /** So often is an event caused that is to be seen breaking what is not declared. */
+    /** How often an undeclared event is caused, at most, to observe that it breaks the guarantee. */
     private static final int TRIES = 3;
 
-    /** Of these a store or a client needs no help. */
+    /** The events that the kit causes itself, without {@code Faults}. */
     private static final Set<StoreEvent> CAUSED_BY_THE_KIT =
             EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
 
@@ -48,7 +47,7 @@ public final class FaultRules {
     private final Map<Rule, Found> found = new EnumMap<>(Rule.class);
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
 
-    /** Declared events that cannot be caused on this store, with the reason. */
+    /** The events that were not tested, with the reason. */
     private final Map<StoreEvent, String> notTested = new EnumMap<>(StoreEvent.class);
 
     private final Store store;
@@ -65,14 +64,17 @@ public final class FaultRules {
         this.progress = progress;
     }
 
-    /** The first finding of a rule; what was done, and what happened to the locks that it is about. */
+    /** The first violation of a rule, with the fault that caused it and the history of the locks concerned. */
     public record Found(String origin, Finding finding, History history) {}
 
     public static boolean has(Rule rule) {
         return rule.number().startsWith("6.") || rule == Rule.R7_10 || rule == Rule.R9_6;
     }
 
-    /** For {@link Checker}: whether a fault, by its name in histories, may make the store forget or know again. */
+    /**
+     * Returns a test, for {@link Checker}, of whether the named fault may make the store lose a grant or restore an
+     * ended claim.
+     */
     static Predicate<String> forgets(Guarantees g) {
         return name -> {
             for (Fault fault : Fault.values()) {
@@ -92,7 +94,7 @@ public final class FaultRules {
         return tries.getOrDefault(rule, 0);
     }
 
-    /** Why a rule was not put to the test. */
+    /** Returns why a rule was not exercised. */
     public String skipReason(Rule rule) {
         if (!settings.alone()) {
             return "faults are not injected into a shared store; not tested: " + notTested.keySet();
@@ -116,7 +118,7 @@ public final class FaultRules {
         return declared;
     }
 
-    /** Causes everything that can be caused. */
+    /** Injects every possible fault and checks the results. */
     public void run() throws Exception {
         if (!settings.alone()) {
             declared().forEach(event -> notTested.put(event, "the store is shared with other users"));
@@ -153,7 +155,7 @@ public final class FaultRules {
         }
     }
 
-    // ------------------------------------------------------------------------------------- declared, caused, shown
+    // Rules 6.1 and 6.6: the declaration
 
     private void declarations(Set<StoreEvent> events) {
         for (StoreEvent event : notTested.keySet()) {
@@ -223,7 +225,7 @@ public final class FaultRules {
                         new History()));
     }
 
-    // --------------------------------------------------------------------------------------------------- the faults
+    // Injecting faults
 
     private void play(@Nullable Fault fault) throws Exception {
         String name = FaultRun.name(fault);
@@ -236,7 +238,7 @@ public final class FaultRules {
         Set<StoreEvent> occurred = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
         List<Event> events = history.events();
         for (Finding finding : history.seen()) {
-            // The stream and the load would hide what it is about.
+            // Omit the events of unrelated locks, which would hide the violation.
             String about = finding.name();
             take(
                     name,

@@ -42,17 +42,18 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One fault, begun and ended once, and claims in every state around it: held through it, renewed, released, handed over and
- * acquired while it lasts, left to themselves, waited for, and granted in a stream at the moment at which it begins. Clients
- * that were there before, that come while it lasts, and that come after it. All in real time and with threads, because a
- * call may hang; what is safe is judged by what was recorded, and limits are those of what never happens at all.
+ * Injects one fault, with claims in every state around it: held throughout, renewed, released, handed over or acquired
+ * during it, abandoned, awaited, and granted just as it begins. Clients connect before, during and after the fault.
+ *
+ * <p>It runs in real time and with threads, because a call may hang. Safety is judged from the recorded history; the
+ * timeouts only detect what never happens.
  */
 public final class FaultRun {
-    /** While one of these lasts the store gives no answer to anybody. */
+    /** The faults during which no client gets a response. */
     private static final Set<Fault> BLOCK_RESPONSES =
             EnumSet.of(Fault.NETWORK_GONE, Fault.REPLIES_LOST, Fault.SERVER_STOPPED, Fault.SERVER_KILLED);
 
-    /** The library's. */
+    /** The library's logger. */
     private static final Logger LOG = Logger.getLogger("dev.mortise.lock");
 
     private final Store store;
@@ -67,7 +68,7 @@ public final class FaultRun {
     private long closing;
     private volatile long faultEnded;
 
-    /** @param fault null for the crash of a client, which needs no help of the store's */
+    /** A null {@code fault} stands for a client crash, which the kit causes without {@code Faults}. */
     FaultRun(Store store, Guarantees guarantees, Delays delays, @Nullable Fault fault, String prefix) {
         this.store = store;
         this.guarantees = guarantees;
@@ -79,19 +80,19 @@ public final class FaultRun {
         workloads = new FaultWorkloads(clients, delays);
     }
 
-    /** What may still be carried out so long after the end of a fault was on its way. */
+    /** How long after the end of a fault a request that was in flight may still execute. */
     static Duration grace(Delays delays) {
         return delays.longest().dividedBy(2);
     }
 
-    /** What happened, and what was seen broken by more than the recorded calls. */
+    /** Runs the fault and returns its history, including the violations that were observed directly. */
     History play() throws Exception {
         Recorder.Client[] before = new Recorder.Client[5];
         Parallel.run(IntStream.range(0, before.length)
                 .<Parallel.Task>mapToObj(number -> () -> before[number] = clients.connectWithRetries(number))
                 .toList());
         Level level = LOG.getLevel();
-        LOG.setLevel(Level.OFF); // That nobody answers is what this is about.
+        LOG.setLevel(Level.OFF); // Failed calls are expected here, so their warnings are noise.
         try {
             new Sequence(before).play();
         } finally {
@@ -104,7 +105,7 @@ public final class FaultRun {
         return clients.recorder.history;
     }
 
-    /** With the clients that were there before. */
+    /** The steps of the run, with the five clients that connected before the fault. */
     private final class Sequence {
         private final Recorder.Client one;
         private final Recorder.Client two;
@@ -140,7 +141,7 @@ public final class FaultRun {
             CountDownLatch streams = new CountDownLatch(3);
             Thread stream = threads.start(() -> workloads.stream(one, streams));
             await(streams);
-            // What a client keeps in stock for claims of this length is fresh then.
+            // This refreshes any session or store lease that a client keeps for claims of this length.
             for (Recorder.Client each : List.of(one, two, three)) {
                 clients.release(clients.acquire(each, WARM_UP, clients.shortLease));
             }
@@ -184,7 +185,7 @@ public final class FaultRun {
             checkAvailableAgain(after);
         }
 
-        /** Calls of all kinds at a time, each on a thread of its own: it may hang. */
+        /** Starts calls of every kind concurrently, each on its own thread because it may hang. */
         private void startCallsDuringFault(ClaimAttempt released, ClaimAttempt renewed, ClaimAttempt handedOver) {
             during.add(threads.start(() -> clients.renew(one, renewed)));
             during.add(threads.start(() -> clients.release(released)));
@@ -203,13 +204,13 @@ public final class FaultRun {
                 clients.acquire(two, RENEWED, clients.longLease);
                 clients.acquire(two, ACQUIRED_SHORT, clients.shortLease);
             }));
-            // May be under way still when it is undone, and arrive after that. One of each client, because it takes
-            // one that need not ask the store for anything else first.
+            // These acquires may still be in flight when they are released, and arrive later. Each client sends one,
+            // because only a client that needs no preparatory request can cause this.
             for (Recorder.Client each : List.of(one, two, three)) {
                 during.add(threads.start(() -> clients.release(clients.abandon(each, UNDONE + each.number))));
             }
             during.add(threads.start(() -> clients.abandon(three, ABANDONED_DURING)));
-            // A client that comes now. How long it takes to connect is the Store's business.
+            // Connect a new client during the fault. The test's Store decides how long that may take.
             newcomerThread = threads.start(() -> {
                 Recorder.Client client = clients.tryConnect();
                 synchronized (this) {
@@ -227,7 +228,10 @@ public final class FaultRun {
             });
         }
 
-        /** One that came during a fault has done by now what it came for, or does nothing any more. */
+        /**
+         * Waits for the calls of the client that connected during the fault. If it has not connected yet, it makes
+         * none.
+         */
         private void awaitNewcomer() throws InterruptedException {
             Thread coming = newcomerThread;
             if (coming == null) {
@@ -242,7 +246,7 @@ public final class FaultRun {
             }
         }
 
-        /** Whether what was granted before is still known: a client that has never held anything asks. */
+        /** Checks that earlier grants still exist, by requesting their locks from a client that has never held any. */
         private void checkStillHeld(Recorder.Client after) throws Exception {
             Set<String> names = new LinkedHashSet<>(List.of(HELD, RENEWED, RELEASED, HANDED_OVER, ACQUIRED));
             for (ClaimAttempt each : clients.tries) {
@@ -254,7 +258,7 @@ public final class FaultRun {
             for (String name : names) {
                 clients.write(clients.acquire(after, name, clients.longLease));
             }
-            // Late writes of those who still count on it.
+            // The earlier holders, which still rely on their claims, write late.
             for (ClaimAttempt each : clients.tries) {
                 if (each.client != after && names.contains(each.claim.name().substring(prefix.length()))) {
                     clients.access(each, Op.WRITE);
@@ -263,7 +267,9 @@ public final class FaultRun {
         }
 
         /**
-         * Where a claim may be gone without a word, as by a clock that steps, a waiter may sleep for the rest that it was told.
+         * Checks that the waiter gets the released lock, if exclusion is declared to survive the fault. Otherwise the
+         * claim may vanish without a notification, as after a clock step, and the waiter may sleep for the reported
+         * remaining time.
          */
         private void checkWaiter(Thread waiter) throws InterruptedException {
             boolean promised = fault == null || guarantees.exclusionSurvives().contains(fault.event());
@@ -285,7 +291,7 @@ public final class FaultRun {
             waiter.join(delays.longest().toMillis());
         }
 
-        /** Everything is given back, and each client answers. */
+        /** Releases all claims that may remain, which also checks that each client gets responses again. */
         private void cleanUp() throws InterruptedException {
             for (ClaimAttempt each : clients.tries) {
                 boolean past = each.acknowledged
@@ -321,7 +327,7 @@ public final class FaultRun {
                 for (Recorder.Client client : all ? List.of(after, one, came == null ? two : came) : List.of(after)) {
                     ClaimAttempt made = untilGranted(client, name);
                     if (made.grant == null) {
-                        return; // One tells enough, and takes long.
+                        return; // One failure is enough, and each takes long.
                     }
                     clients.release(made);
                 }
@@ -330,14 +336,14 @@ public final class FaultRun {
     }
 
     /**
-     * What a wall clock has granted while it was ahead can last as long as it was: exclusion that survives a step says that
-     * nobody else gets in, and not how soon somebody does.
+     * A lease granted while the clock was ahead can last longer by the size of the step. Surviving a step promises
+     * exclusion, but not how soon an abandoned lock is freed.
      */
     private boolean isClockStep() {
         return fault != null && fault.event() == StoreEvent.STORE_CLOCK_STEP;
     }
 
-    /** As in scripts and histories. */
+    /** The fault's name in scripts and histories. */
     public static String name(@Nullable Fault fault) {
         return fault == null
                 ? "client-closed"
@@ -385,7 +391,7 @@ public final class FaultRun {
         }
     }
 
-    /** Answers that came while no answer could come. */
+    /** Reports any response that arrived during a fault that blocks all responses. */
     private void checkNoResponses() {
         if (!blocksResponses()) {
             return;

@@ -13,7 +13,7 @@ final class FaultThreads {
     private final Delays delays;
     private final List<Thread> threads = new ArrayList<>();
 
-    /** What a client's thread does. */
+    /** The work of one client thread. */
     interface Work {
         void run() throws Exception;
     }
@@ -28,7 +28,7 @@ final class FaultThreads {
             try {
                 work.run();
             } catch (InterruptedException e) {
-                // It is told to end.
+                // The run interrupted this thread to end it.
             } catch (Exception e) {
                 clients.broken(Rule.R6_5, "a call threw " + e);
             }
@@ -39,7 +39,7 @@ final class FaultThreads {
         return thread;
     }
 
-    /** Waits for these; one that is in a call which should have ended long ago is told of, once, and left behind. */
+    /** Waits for these threads. If a call is long overdue, reports it, interrupts the thread and stops waiting. */
     void awaitEnd(List<Thread> some, String when) throws InterruptedException {
         for (Thread thread : some) {
             while (thread.isAlive()) {

@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 
 /** The loops that run in the background of a {@link FaultRun}, each on its own thread. */
 final class FaultWorkloads {
-    /** Claims granted one after the other while the fault begins. More takes longer to look at. */
+    /** The most claims that {@link #stream} acquires. More would take longer to check. */
     private static final int STREAM_LENGTH = 40;
 
     private final FaultClients clients;
@@ -33,7 +33,7 @@ final class FaultWorkloads {
         stopStream = true;
     }
 
-    /** Two clients that take one lock in turn, and do with the resource what it is for. */
+    /** Repeatedly acquires a lock that a second client also wants, and updates the resource under it. */
     void load(Recorder.Client client) throws InterruptedException {
         for (int i = 0; !stopLoad; i++) {
             ClaimAttempt made = clients.acquire(client, LOAD, clients.shortLease);
@@ -52,7 +52,7 @@ final class FaultWorkloads {
         }
     }
 
-    /** Claims that are granted right before the fault, and as long as it lets them. */
+    /** Acquires one new lock after another until the fault has begun, so that some grants just precede it. */
     void stream(Recorder.Client client, CountDownLatch begun) throws InterruptedException {
         for (int i = 0; i < STREAM_LENGTH && !stopStream; i++) {
             clients.access(clients.acquire(client, STREAM + i, clients.longLease), Op.READ);
@@ -61,7 +61,7 @@ final class FaultWorkloads {
         }
     }
 
-    /** Waits as a client does: again and again, with a new owner, until it is granted. */
+    /** Waits as the engine does: retries with a new owner until the lock is granted. */
     void waitFor(String name, Recorder.Client client) throws InterruptedException {
         while (true) {
             ClaimAttempt made = clients.acquire(
@@ -76,7 +76,7 @@ final class FaultWorkloads {
         }
     }
 
-    /** Somebody who wants what a holder with an engine has. */
+    /** Keeps trying to acquire the lock that the {@link FaultHolder} holds. */
     void contend(String name, Recorder.Client client) throws InterruptedException {
         while (!stopLoad) {
             ClaimAttempt made = clients.acquire(client, name, clients.shortLease);

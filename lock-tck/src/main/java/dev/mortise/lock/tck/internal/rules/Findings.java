@@ -38,13 +38,13 @@ public final class Findings {
     private int generatedSchedules;
     private long killedClients;
 
-    /** How often each fault was begun, in tests of one rule and in scenarios. */
+    /** How often each fault was injected in a {@link FaultRun}. */
     private final Map<Fault, Integer> caused = new EnumMap<>(Fault.class);
 
     /** Harm observed under events that the backend does not declare to survive. */
     private final List<Shown> shown = new ArrayList<>();
 
-    /** The first finding of a rule. */
+    /** The first violation of a rule. */
     public record Failure(Scenario scenario, Duration lease, Finding finding, History history, boolean byProcesses) {
         public Failure(Scenario scenario, Duration lease, Finding finding, History history) {
             this(scenario, lease, finding, history, false);
@@ -52,11 +52,11 @@ public final class Findings {
     }
 
     /**
-     * An event that the backend does not declare to survive, caused and seen to break it.
+     * A violation observed under an event that the backend does not declare to survive.
      *
-     * @param what in a sentence, with the token check that made it harmless or did not
-     * @param exclusion whether two held it at a time
-     * @param tokens whether a token came twice, or a smaller one after a larger
+     * @param what a description, including whether the resource's token check prevented a lost update
+     * @param exclusion whether two claims held the lock at once
+     * @param tokens whether a token was repeated, or was smaller than an earlier one
      */
     public record Shown(Fault fault, String what, boolean exclusion, boolean tokens, History history) {}
 
@@ -82,7 +82,7 @@ public final class Findings {
     private synchronized void note(
             Scenario scenario, Duration lease, History history, Verdict verdict, boolean byProcesses) {
         verdict.tries().forEach((rule, many) -> tries.merge(rule, many, Integer::sum));
-        // A stopped client, or a faulty store, may miss its timeouts.
+        // Do not count the outcomes of client processes: a paused client or a faulty store may miss its timeouts.
         if (!byProcesses) {
             for (Event e : history.events()) {
                 answers.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))

@@ -14,12 +14,15 @@ import java.util.concurrent.Future;
 
 /** Rules 9.8 and 9.9. Each trial returns how many listings it checked. */
 final class ListingTrials {
-    /** More than one page of the usual sizes. */
+    /** This many locks exceed the usual page size of a listing. */
     private static final int MANY = 300;
 
     private static final int NO_LIMIT = 100_000;
 
-    /** Each is a name and a prefix: wildcards, escapes, separators, case, and names that start other names. */
+    /**
+     * Name suffixes, each also used as a prefix: wildcards, escapes, separators, case, and names that start other
+     * names.
+     */
     private static final List<String> ENDS = List.of(
             "a",
             "A",
@@ -159,7 +162,7 @@ final class ListingTrials {
         }
         Set<String> names = reader.holders(prefix, NO_LIMIT).keySet();
         require(Set.of(name).containsAll(names), "one lock is held, but the listing has " + names);
-        // What is not listed must not use up the limit either.
+        // Unlisted entries must not count toward the limit either.
         check(prefix, 1);
         held.values().forEach(grant -> owner.release(grant.claim()));
         Trial.await(waiter, trial.recovery(waiting), "a wait for a released lock");

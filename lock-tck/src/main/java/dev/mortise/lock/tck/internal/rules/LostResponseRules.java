@@ -42,9 +42,12 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Chapter 7 from 7.6 on: calls whose answers are lost, connections that break in the middle of one, and hand-overs. */
+/** Tests rules 7.6 to 7.14, except 7.10: lost responses, connections that break during a call, and competing heirs. */
 public final class LostResponseRules {
-    /** So often is it tried to lose an answer: one may be asked for again by the driver, or another's is lost. */
+    /**
+     * How often a test tries to lose a response. The driver may resend the request, or another response may be lost
+     * instead.
+     */
     private static final int TRIES = 6;
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
@@ -66,7 +69,7 @@ public final class LostResponseRules {
     private final Recorder.Client two;
     private final Recorder.Client three;
 
-    /** How often the rule was put to the test. */
+    /** How often the rule was exercised. */
     private int tries;
 
     private interface Test {
@@ -74,10 +77,10 @@ public final class LostResponseRules {
     }
 
     /**
-     * What came of it.
+     * The result of testing one rule.
      *
-     * @param seen what broke the rule, or null
-     * @param tries none if it could not be shown
+     * @param seen a description of the violation, or null
+     * @param tries how often the rule was exercised; zero if it could not be tested
      */
     public record Tried(@Nullable String seen, int tries, History history) {}
 
@@ -95,7 +98,7 @@ public final class LostResponseRules {
         return TESTS.containsKey(rule);
     }
 
-    /** Why a rule could not be shown. */
+    /** Returns why a rule could not be tested. */
     public static String skipReason(Rule rule, Store store) {
         if (rule == Rule.R7_12) {
             return "this test setup cannot inject " + Fault.CONNECTIONS_BROKEN;
@@ -114,7 +117,7 @@ public final class LostResponseRules {
         if (test == null || (faults && store.faults().isEmpty())) {
             return new Tried(null, 0, new History());
         }
-        // A busy machine may leave a call of a store that is well without an answer, once.
+        // On a busy machine, one call to a healthy store may time out, so the test gets a second run.
         Tried tried = run(test, new Trial(store, settings, guarantees), true);
         return tried == null ? Objects.requireNonNull(run(test, new Trial(store, settings, guarantees), false)) : tried;
     }
@@ -140,7 +143,7 @@ public final class LostResponseRules {
         }
     }
 
-    // ----------------------------------------------------------------------------------------------------- answers
+    // Lost responses
 
     /** For backends that recover from one lost response: drops every response until the acquire fails. */
     private void acquisition() throws Exception {
@@ -198,7 +201,7 @@ public final class LostResponseRules {
             Claim next = claim("a" + i);
             Attempt attempt = two.acquire(next, Duration.ZERO);
             if (attempt.grant().isEmpty() && lost.failure() != null) {
-                // It may not have been carried out, whatever the Store's Faults say.
+                // The release may not have executed, although the test's Faults reported a dropped response.
                 releaseUntilAcknowledged(one, claim);
                 next = claim("a" + i);
                 attempt = two.acquire(next, Duration.ZERO);
@@ -272,7 +275,7 @@ public final class LostResponseRules {
                 requireMayHaveTakenEffect(isFree(name), release.failure(), "a release that freed the lock");
             }
             releaseUntilAcknowledged(asked, second);
-            // Who asks again by himself is left without an answer only when all are lost until he gives up.
+            // A backend that retries on its own fails only if all responses are lost until it gives up.
             boolean answered = (acquire.dropped() && acquire.failure() == null)
                     || (release.dropped() && release.failure() == null);
             if (!resends && answered && canDropAll()) {
@@ -282,7 +285,7 @@ public final class LostResponseRules {
         }
     }
 
-    /** After what did not come to anything: by another claim. */
+    /** Releases a claim whose acquire had no effect, and acquires the lock with a new claim. */
     private Claim acquireAgain(Recorder.Client client, Claim before) throws Exception {
         long until = System.nanoTime() + delays.longest().toNanos();
         Claim last = before;
@@ -293,7 +296,7 @@ public final class LostResponseRules {
                 acquire(client, last);
                 return last;
             } catch (LockStoreException e) {
-                // Its connection broke, and it is told so only now.
+                // The client notices only now that its connection broke.
                 require(
                         System.nanoTime() - until < 0,
                         "no acquire got a response within " + delays.longest() + ": " + e);
@@ -301,7 +304,7 @@ public final class LostResponseRules {
         }
     }
 
-    /** Connected, and with whatever it keeps for its next claims. */
+    /** Returns a client that has already held a lock, so that its next acquire needs no preparatory request. */
     private Recorder.Client connectWithShortTimeout() throws Exception {
         LockBackend client = trial.store().connect(delays.shortLease().multipliedBy(3));
         trial.closeLater(client);
@@ -312,7 +315,7 @@ public final class LostResponseRules {
         return recorded;
     }
 
-    /** Whether somebody else gets it now. */
+    /** Whether another client can acquire the lock now. */
     private boolean isFree(String name) throws Exception {
         long until = System.nanoTime() + delays.longest().toNanos();
         while (true) {
@@ -324,7 +327,7 @@ public final class LostResponseRules {
                 }
                 return attempt.grant().isPresent();
             } catch (LockStoreException e) {
-                // Its connection broke, too, and it is told so only now.
+                // This client's connection also broke, and it notices only now.
                 releaseUntilAcknowledged(two, other);
                 require(
                         System.nanoTime() - until < 0,
@@ -342,14 +345,14 @@ public final class LostResponseRules {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------ chains
+    // Series of lost acquires
 
     private void chain() throws Exception {
         Duration unit = delays.shortLease(guarantees, 1);
         List<Duration> leases = List.of(unit.multipliedBy(2), unit.multipliedBy(3), unit);
         chain("a", leases);
         long freed = guarantees.freedWithin(unit.multipliedBy(3)).toNanos();
-        // As a clock sees it that goes at another speed.
+        // Add a margin for clock drift.
         long latest = System.nanoTime() + freed + Event.margin(freed);
         untilGranted(
                 "a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
@@ -361,7 +364,7 @@ public final class LostResponseRules {
                 Claim claim = all.get(reversed ? all.size() - 1 - i : i);
                 releaseUntilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
             }
-            // A minority of servers may hear of a release when its connection is there again.
+            // A minority of servers may get the release only after a reconnection.
             long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
             untilGranted(name, soon, "soon after a series of acquires with lost responses were all released");
         }
@@ -380,7 +383,7 @@ public final class LostResponseRules {
         return all;
     }
 
-    // -------------------------------------------------------------------------------------------------- resending
+    // Resent requests
 
     private void resending() throws Exception {
         Faults faults = trial.faults();
@@ -430,7 +433,10 @@ public final class LostResponseRules {
         }
     }
 
-    /** Whether the store keeps what was granted: by asking again, or by what others are answered until the deadline. */
+    /**
+     * Records calls that show whether the store keeps the grant: either a repeated acquire, or another client's
+     * acquires until the deadline. The checker judges them later.
+     */
     private void checkGrantIsKept(Claim claim, Grant grant, boolean again) throws Exception {
         String name = claim.name().substring(prefix.length());
         if (again) {
@@ -449,7 +455,7 @@ public final class LostResponseRules {
         releaseUntilAcknowledged(one, claim);
     }
 
-    // ------------------------------------------------------------------------------------------------------- heirs
+    // Competing heirs
 
     private void heirs() throws Exception {
         for (int i = 0; i < 3; i++) {
@@ -508,7 +514,7 @@ public final class LostResponseRules {
         }
     }
 
-    /** Whoever gets the lock gives it to the next. */
+    /** Releases each waiter's claim as its acquire returns, so that the next waiter can finish. */
     private void end(List<FutureTask<Attempt>> waiting, List<Claim> claims) throws Exception {
         long until = System.nanoTime() + delays.longest().multipliedBy(2).toNanos();
         Set<Claim> left = new LinkedHashSet<>(claims);
@@ -525,13 +531,13 @@ public final class LostResponseRules {
         }
     }
 
-    // ----------------------------------------------------------------------------------------------------- helpers
+    // Helpers
 
     /**
-     * A call whose answer was to be lost.
+     * The outcome of a call whose response the kit tried to drop.
      *
-     * @param dropped whether one was
-     * @param failure what the call threw; null if it was answered, in spite of that perhaps: by asking again
+     * @param dropped whether a response was dropped
+     * @param failure what the call threw; null if it returned, possibly after its own retry
      */
     private record Lost(boolean dropped, @Nullable LockStoreException failure) {}
 
@@ -552,7 +558,7 @@ public final class LostResponseRules {
         return trial.faults().possible().contains(Fault.REPLIES_LOST);
     }
 
-    /** Loses the answers to all that it asks. */
+    /** Runs the call while all responses are dropped. */
     private Lost dropAllResponses(Callable<?> call) throws Exception {
         AutoCloseable end = trial.faults().begin(Fault.REPLIES_LOST);
         try {
@@ -597,7 +603,7 @@ public final class LostResponseRules {
         }
     }
 
-    /** Empty if it had none. */
+    /** Returns the acquire's result, or empty if it got no response. */
     private Optional<Attempt> answer(FutureTask<Attempt> call) throws Exception {
         try {
             return Optional.of(call.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS));

@@ -100,7 +100,7 @@ final class MarkTrials {
         String name = trial.newName();
         int rounds = 40;
         for (int round = 0; round < rounds; round++) {
-            // The first write of a mark is often another statement than the later ones.
+            // The first write of a mark often uses a different statement from later writes.
             boolean fresh = trial.settings().alone() && round % 2 == 1;
             race(trial, backends, fresh ? trial.newName() : name, fresh ? 0 : round);
         }
@@ -135,7 +135,7 @@ final class MarkTrials {
             Claim by = trial.claim(name);
             Claim rival = trial.claim(name);
             for (Claim claim : List.of(by, rival)) {
-                // Also reconnects, so that the lost response is not that of a handshake.
+                // This read also reconnects, so that the lost response is not that of a handshake.
                 untilAnswered(trial, backend, trial.claim(name), -1, 1);
                 BooleanSupplier dropped = faults.loseReply();
                 OptionalLong answer;

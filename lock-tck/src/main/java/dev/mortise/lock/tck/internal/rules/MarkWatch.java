@@ -71,7 +71,7 @@ final class MarkWatch implements AutoCloseable {
                     }
                 } while (!pause());
             } catch (RuntimeException e) {
-                boolean unused = pause(); // No connection while the fault lasts.
+                boolean unused = pause(); // Connecting can fail while the fault lasts.
             }
         }
         return null;

@@ -4,11 +4,11 @@ import dev.mortise.lock.spi.Claim;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Names that stores have mixed up, or could not take. */
+/** Lock names that stores are known to confuse or reject. */
 final class Names {
     private Names() {}
 
-    /** Two names each that are two locks; also some without the prefix, if nobody else uses the store. */
+    /** Pairs of names that must be different locks. If the kit has the store to itself, some lack the prefix. */
     static List<String[]> pairs(String prefix, boolean alone) {
         List<String[]> pairs = new ArrayList<>();
         String[][] ends = {
@@ -25,7 +25,7 @@ final class Names {
             {"n", "n\n"},
             {"n", "n\u0000"}, // end of a C string
             {"n\u0000a", "n\u0000b"},
-            {"n", "n\u200b"}, // without width
+            {"n", "n\u200b"}, // zero width
             {"n/a", "n//a"}, // paths
             {"n/a", "n/a/"},
             {"n/../n", "n"},
@@ -36,7 +36,7 @@ final class Names {
             {"n*", "nx"},
             {"n:a", "n;a"},
             {"{n}a", "{n}b"}, // hash tags
-            {"Aa", "BB"}, // one String.hashCode
+            {"Aa", "BB"}, // equal String.hashCode
             {"AaAa", "BBBB"},
             {"\ud83d\udd12", "\ud83d\udd13"}, // beyond 16 bits
         };
@@ -48,14 +48,14 @@ final class Names {
             pairs.add(new String[] {same + "a", same + "b"}); // cut to a column's width
         }
         if (alone) {
-            // One PostgreSQL hashtext each.
+            // The names of each pair have the same PostgreSQL hashtext.
             pairs.add(new String[] {"n744", "n171856"});
             pairs.add(new String[] {"n48966", "n117568"});
         }
         return pairs;
     }
 
-    /** Names that must be usable; also some without the prefix, if nobody else uses the store. */
+    /** Names that must be usable. If the kit has the store to itself, some lack the prefix. */
     static List<String> unusual(String prefix, boolean alone) {
         List<String> names = new ArrayList<>();
         for (int length : new int[] {64, 65, 192, 193, 255, 256, Claim.LONGEST_NAME}) {

@@ -61,7 +61,7 @@ final class NetworkTrials {
                 .ifPresent(each -> trial.proxies()
                         .forEach(
                                 proxy -> trial.closeLater(controls.dropReplies().apply(proxy, each))));
-        // Its first renewal, which would notice the eviction, comes after the time limit.
+        // The holder's first renewal, which would notice the eviction, comes after the time limit.
         LockClient holder = trial.client(60);
         Lease evicted = trial.hold(holder);
         Lease released = trial.hold(holder);
@@ -99,7 +99,7 @@ final class NetworkTrials {
         trial.hold(client).close();
         trial.pause(2);
         drop(trial, since);
-        // Without patience, so that the client does not retry.
+        // Use zero patience, so that the client does not retry.
         Optional<Lease> lease = Trial.await(
                 client.lock(trial.newName()).tryAcquireAsync(Duration.ZERO),
                 trial.seconds(30),
@@ -131,7 +131,7 @@ final class NetworkTrials {
         }
         trial.closeLater(faults::heal);
         faults.delayReplies(LATENCY);
-        // Past the end of the first renewal's lease, so that each lease needs a second one.
+        // Sleep past the end of the first renewal's lease, so that each lease needs a second renewal.
         TimeUnit.NANOSECONDS.sleep(client.lease().toNanos() * 3 / 2);
         Trial.requireHeld(leases, "at a latency of " + Durations.text(LATENCY));
         return LEASES;

@@ -19,16 +19,16 @@ import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Writes down what the clients of a store do in real time, each call with its answer. For any thread. */
+/** Records the calls of a store's clients and their responses, in real time. Thread-safe. */
 final class Recorder {
     final History history = new History();
     private final AtomicInteger attempts = new AtomicInteger();
     private final Map<String, Integer> byOwner = new ConcurrentHashMap<>();
     private final Map<Object, Running> running = new ConcurrentHashMap<>();
 
-    /** A call that has not come back. */
+    /** A call that has not returned. */
     record Running(String what, long since, Duration patience) {
-        /** So much longer than its patience has it lasted. */
+        /** Returns by how much the call has exceeded its patience. */
         Duration over(long now) {
             return Duration.ofNanos(now - since).minus(patience);
         }
@@ -43,7 +43,7 @@ final class Recorder {
         return byOwner.computeIfAbsent(claim.owner(), owner -> attempts.getAndIncrement());
     }
 
-    /** The same client, whose calls are recorded. */
+    /** Wraps the backend so that its calls are recorded. */
     Client of(LockBackend backend, int number) {
         return new Client(backend, number);
     }
@@ -60,7 +60,7 @@ final class Recorder {
             this.number = number;
         }
 
-        /** The latest deadline that any answer to it has given, for a client with one claim. */
+        /** The latest deadline of any grant or renewal. It is meaningful only for a client with one claim. */
         long deadline() {
             return deadline;
         }
@@ -147,7 +147,6 @@ final class Recorder {
             }
         }
 
-        /** Whoever it was, its claims are counted on by nobody from now on. */
         @Override
         public String toString() {
             return to.toString();

@@ -43,7 +43,7 @@ final class RestartTrials {
         try (outage) {
             waits.add(trial.startWaiter(waiter, trial.newName()));
             if (fault != Fault.SERVER_KILLED) {
-                // The other members must serve the waiters before this one returns.
+                // The other members must serve the waiters before the killed one restarts.
                 releaseAndAwait(held, waits, trial.recovery(waiter), "the loss of a member");
                 return;
             }

@@ -32,7 +32,10 @@ final class RevokeTrials {
         return cases.size();
     }
 
-    /** The worst case: the holder renews after the breaker has read it, and then never contacts the store again. */
+    /**
+     * Tests the worst case: the holder renews after the breaker has read its claim, and then never contacts the store
+     * again.
+     */
     private static void pausedHolder(Trial trial, boolean breakerCloses) throws InterruptedException {
         LockBackend holder = trial.connect();
         LockBackend next = trial.connect();
@@ -79,7 +82,7 @@ final class RevokeTrials {
     /** Takes the lock as early as the store allows. */
     private static Grant follow(Trial trial, LockBackend next, String name, Duration freeIn, BooleanSupplier counting)
             throws InterruptedException {
-        // Twice, because the store may quarantine the claim that the breaker left.
+        // Allow twice the time, because the store may quarantine the claim that the breaker left.
         long latest =
                 trial.latestEnd(freeIn.multipliedBy(2)) + trial.seconds(10).toNanos();
         Grant grant = trial.acquireBy(latest, next, name, "a revoked lock did not become free");

@@ -46,7 +46,7 @@ public final class RoutineRules {
         } catch (Trial.Untestable e) {
             return RuleResult.skipped(rule, String.valueOf(e.getMessage()));
         } catch (Exception | AssertionError e) {
-            // Also an error of the test's Store: nothing here may fail a build that has not opted in.
+            // This includes errors of the test's Store: nothing here may fail a build that has not opted in.
             String seen = e instanceof AssertionError || e instanceof LockStoreException
                     ? String.valueOf(e.getMessage())
                     : e.toString();

@@ -8,11 +8,11 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What is known of a rule after the run.
+ * The result of testing one rule.
  *
- * @param took what was done for this rule alone; scenarios are played for all
+ * @param took the time spent on this rule alone, without the scenarios that all rules share
  * @param message why it failed or was skipped; empty if it passed
- * @param evidence of a failure
+ * @param evidence the details of a failure, or null
  */
 public record RuleResult(
         Rule rule,
@@ -31,10 +31,10 @@ public record RuleResult(
     }
 
     /**
-     * How a rule was seen broken.
+     * The details of a violation.
      *
-     * @param scenario the shortest found that shows it, if a scenario does; what follows is then there too
-     * @param foundAs the one that showed it first
+     * @param scenario the shortest failing scenario found; if it is null, so are the remaining components
+     * @param foundAs the scenario that first showed the violation
      */
     public record Evidence(
             String seen,

@@ -43,7 +43,7 @@ public final class ScenarioRunner implements AutoCloseable {
     /** A store counts as slow to free claims at this multiple of the short lease. */
     private static final int LONG = 3;
 
-    /** Generated schedules of client processes, if there is time for so many. */
+    /** How many generated schedules of client processes run, if time permits. */
     private static final int SCHEDULES = 12;
 
     /** How often a replay runs, because a failure may not recur every time. */
@@ -51,7 +51,7 @@ public final class ScenarioRunner implements AutoCloseable {
 
     private static final Set<Step.Kind> FAULTS = EnumSet.of(Step.Kind.SLOW, Step.Kind.LOSE, Step.Kind.HOLD_UP);
 
-    /** Null where time is virtual. */
+    /** The lag meter; null in virtual time. */
     private final @Nullable LagMeter lag;
 
     private final Map<Rule, FutureTask<@Nullable String>> basicTests = new EnumMap<>(Rule.class);
@@ -86,7 +86,7 @@ public final class ScenarioRunner implements AutoCloseable {
             }
             return;
         }
-        // Fixed scenarios with a hand-over test nothing else.
+        // Skip the fixed scenarios with a hand-over if the backend has none, because they test nothing else.
         List<Scenario> corpus = Scenario.corpus().stream()
                 .filter(s -> clients.guarantees().outlivesClient()
                         || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
@@ -109,7 +109,7 @@ public final class ScenarioRunner implements AutoCloseable {
         progress.phase(
                 all.size() + " scenarios",
                 () -> play(all, settings.delays().shortLease(clients.guarantees(), 1), () -> false, alongside));
-        // On a slow machine a lease can be over before anything is done in it: once more, with longer ones.
+        // On a slow machine a lease can expire before the steps that need it. Retry with longer leases.
         for (int times = 4; times <= 16 && !missing().isEmpty(); times *= 4) {
             Duration lease = settings.delays().shortLease(clients.guarantees(), times);
             List<Rule> missing = missing();
@@ -160,14 +160,14 @@ public final class ScenarioRunner implements AutoCloseable {
     private List<Rule> missing() {
         List<Rule> missing = new ArrayList<>();
         if (findings.describeMissingResponses() != null) {
-            return missing; // It is not the lease that is too short.
+            return missing; // The store is not responding, so longer leases would not help.
         }
         for (Rule rule : settings.asked()) {
             boolean applies = rule.scope == Rule.Scope.ALWAYS
                     || (rule.scope == Rule.Scope.OUTLIVES_CLIENT
                             && clients.guarantees().outlivesClient())
                     || (rule.scope == Rule.Scope.HOLD_UP && findings.holdsUp());
-            // Where no refusal names a rest, none will with longer leases.
+            // Skip the rules with dedicated tests, and rule 4.7 if refusals never report a remaining time.
             applies &= !FaultRules.has(rule) && !LostResponseRules.has(rule);
             applies &= rule != Rule.R4_7 || findings.tries(Rule.R4_4) == 0;
             if (applies && !BasicRules.has(rule) && findings.tries(rule) == 0) {
@@ -244,7 +244,7 @@ public final class ScenarioRunner implements AutoCloseable {
         return done == null ? BasicRules.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
     }
 
-    /** Whether scenarios mostly wait for expiry, which leaves room to run the directed tests alongside. */
+    /** Whether scenarios mostly wait for expiry, which leaves room to run the {@link BasicRules} tests alongside. */
     public boolean waitsMostly() {
         Duration freed = clients.guarantees().freedWithin(settings.delays().shortLease(clients.guarantees(), 1));
         return settings.alone()
@@ -273,7 +273,7 @@ public final class ScenarioRunner implements AutoCloseable {
         findings.addScenario(scenario, lease, history, check(history));
     }
 
-    /** Real clients in processes of their own: the fixed schedules, and some that are generated. */
+    /** Plays the fixed schedules and some generated ones on client processes. */
     private void playProcesses() throws Exception {
         Schedules players = schedules();
         if (players == null) {

@@ -47,7 +47,7 @@ public record Settings(
                 asked);
     }
 
-    /** For a store that only the kit uses. */
+    /** Returns the settings for a store that only the kit uses. */
     public static Settings dedicated(Clock clock, Delays delays, long seed, int scenarios, Set<Rule> asked) {
         return new Settings(
                 clock,
@@ -82,7 +82,10 @@ public record Settings(
                 Set.copyOf(numbers));
     }
 
-    /** Without client processes, and without the rules that need store faults, routine operations or optional features. */
+    /**
+     * Returns these settings without client processes, and without the rules that need store faults, routine operations
+     * or optional features.
+     */
     public Settings shortened() {
         Set<Rule> rules = EnumSet.copyOf(asked);
         rules.removeIf(rule -> FaultRules.has(rule) || FeatureRules.has(rule) || rule.scope == Rule.Scope.ROUTINE);

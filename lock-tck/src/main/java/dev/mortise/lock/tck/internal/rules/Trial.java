@@ -82,7 +82,10 @@ public final class Trial implements AutoCloseable {
         return store.faults().map(Faults::clientProxies).orElse(List.of());
     }
 
-    /** So many seconds at the default scale, at which {@link Delays#longest()} is ten. */
+    /**
+     * Scales a number of seconds by {@code mortise.tck.scale}. At the default scale, {@link Delays#longest()} is ten
+     * seconds.
+     */
     Duration seconds(double seconds) {
         return Duration.ofNanos((long) (settings.delays().longest().toNanos() * seconds / 10));
     }
@@ -92,7 +95,7 @@ public final class Trial implements AutoCloseable {
         return Delays.fit(seconds(seconds), guarantees);
     }
 
-    /** Long enough for a reconnect, and for a stray claim to expire. */
+    /** A time that is long enough for a reconnect, and for a stray claim to expire. */
     Duration recovery(LockClient client) {
         return guarantees.freedWithin(client.lease()).plus(seconds(20));
     }
@@ -122,13 +125,13 @@ public final class Trial implements AutoCloseable {
         return client;
     }
 
-    /** Acquires a new name. */
+    /** Acquires a lock with a new name. */
     Lease hold(LockClient client) throws InterruptedException {
         return await(client.lock(newName()).tryAcquireAsync(seconds(10)), seconds(30), "acquiring a free lock")
                 .orElseThrow(() -> new AssertionError("a free lock was reported as held"));
     }
 
-    /** Waits for longer than any trial lasts, and releases the lock as soon as it has it. */
+    /** Starts a wait that outlasts any trial, and releases the lock as soon as it is granted. */
     CompletableFuture<Void> startWaiter(LockClient client, String name) {
         return client.lock(name)
                 .tryAcquireAsync(Duration.ofDays(1))
@@ -240,7 +243,7 @@ public final class Trial implements AutoCloseable {
         return task;
     }
 
-    /** Runs the indexes from zero on up to four threads. */
+    /** Runs the task for each index below {@code count}, on up to four threads. */
     static void inParallel(int count, Indexed task) throws Exception {
         List<Parallel.Task> threads = IntStream.range(0, Math.min(count, THREADS))
                 .<Parallel.Task>mapToObj(first -> () -> {
@@ -252,7 +255,9 @@ public final class Trial implements AutoCloseable {
         Parallel.run(threads);
     }
 
-    /** A step that a slow machine can spoil. The rule is run once more, as after a timeout. */
+    /**
+     * Returns the failure for a step that a slow machine can spoil. The rule is then run once more, as after a timeout.
+     */
     static LockStoreException unconfirmed(String step) {
         return LockStoreException.transientFailure(
                 "the store", step + " was not confirmed within the lease", "raise mortise.tck.scale", true, null);
@@ -273,7 +278,7 @@ public final class Trial implements AutoCloseable {
 
     @Override
     public void close() throws Exception {
-        // By recursion, so that one failure does not leave the rest open.
+        // Recurse, so that one failure does not leave the other resources open.
         if (!resources.isEmpty()) {
             try {
                 resources.pop().close();

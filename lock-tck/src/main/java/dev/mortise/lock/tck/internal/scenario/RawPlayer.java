@@ -30,8 +30,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Plays a scenario as calls of backends, with owners and grants that are stale or foreign as well: a client's own
- * deadline would hide a backend's mistakes.
+ * Plays a scenario as direct backend calls, including calls with stale and foreign owners and grants. It bypasses the
+ * engine, whose own deadline would hide a backend's mistakes.
  */
 public final class RawPlayer {
     private final List<LockBackend> clients;
@@ -47,7 +47,7 @@ public final class RawPlayer {
     private final AtomicInteger attempts = new AtomicInteger();
     private final Map<String, Resource> resources = new HashMap<>();
 
-    /** By client and name, oldest first; all of a name, in the order of their answers. */
+    /** The attempts by client and name, oldest first. {@code granted} has each name's grants in response order. */
     private final Map<String, List<ClaimAttempt>> tries = new LinkedHashMap<>();
 
     private final Map<String, List<ClaimAttempt>> granted = new HashMap<>();
@@ -55,7 +55,7 @@ public final class RawPlayer {
     private long late;
     private volatile @Nullable HoldUp hold;
 
-    /** Requests for a name that are held up in the store. */
+    /** A period in which the store blocks the requests for one name. */
     private final class HoldUp implements Runnable {
         private final String name;
         private final AutoCloseable held;
@@ -68,14 +68,14 @@ public final class RawPlayer {
             this.held = held;
         }
 
-        /** Ends it, if it has not ended: when its time is over, or before. */
+        /** Ends the hold-up, on schedule or early. Later calls have no effect. */
         @Override
         public synchronized void run() {
             if (ended) {
                 return;
             }
             ended = true;
-            // Before it is let go: what was held up cannot have been carried out by then.
+            // Read the clock before unblocking, so that no blocked request can have executed by then.
             long until = clock.now();
             try {
                 held.close();
@@ -90,7 +90,7 @@ public final class RawPlayer {
         }
     }
 
-    /** An attempt; its grant as it was last told. */
+    /** An attempt, with the latest grant that the backend returned for it. */
     private static final class ClaimAttempt {
         final int number;
         final int client;
@@ -112,11 +112,11 @@ public final class RawPlayer {
     private record Heir(ClaimAttempt former, Grant held, ClaimAttempt heir) {}
 
     /**
-     * A player.
+     * Creates a player for one scenario.
      *
-     * @param prefix of the names, new for each scenario
-     * @param faults null if they are not to be caused, because other scenarios run beside this one
-     * @param lag for which the end of a claim is forgiven; null where time is virtual
+     * @param prefix the prefix of the lock names, new for each scenario
+     * @param faults null if none may be injected, because other scenarios share the network
+     * @param lag measures the delay by which a claim may end late; null in virtual time
      */
     public RawPlayer(
             List<LockBackend> clients,
@@ -129,7 +129,7 @@ public final class RawPlayer {
         this(clients, store, clock, lease, prefix, faults, lag, Resource::new);
     }
 
-    /** With a resource of which the kit's own tests know that it is wrong. */
+    /** Creates a player with a given resource, which the kit's own tests use to supply a faulty one. */
     public RawPlayer(
             List<LockBackend> clients,
             Store store,
@@ -150,12 +150,12 @@ public final class RawPlayer {
         this.outlivesClient = clients.get(0).guarantees().outlivesClient();
     }
 
-    /** Plays, and ends what was begun. */
+    /** Plays the scenario, then ends its faults and releases its claims. */
     public History play(Scenario scenario) throws InterruptedException {
         try {
             for (Step step : scenario.steps()) {
                 if (clock.isVirtual()) {
-                    clock.sleepUntil(clock.now() + 1_000); // One after the other, also by their times.
+                    clock.sleepUntil(clock.now() + 1_000); // Give consecutive steps distinct times.
                 }
                 play(step);
             }
@@ -290,7 +290,7 @@ public final class RawPlayer {
         }
         Grant after = of.grant;
         if (event.outcome() == Outcome.DONE && before != null && after != null && before.token() != after.token()) {
-            // Another claim, by all that the store says. They have one owner, so what follows belongs to that.
+            // A new token means a new claim. It has the same owner, so later steps apply to the new claim.
             ClaimAttempt other = new ClaimAttempt(attempts.getAndIncrement(), of.client, of.claim);
             other.grant = after;
             of.grant = before;
@@ -475,7 +475,10 @@ public final class RawPlayer {
         }
     }
 
-    /** Before the end of the lease that ends first, or after the latest end that the store declares for it. */
+    /**
+     * Sleeps until near the first expiry. A negative offset counts from the end of the lease, and a positive one from
+     * the latest end that the store declares.
+     */
     private void edge(int thousandths) throws InterruptedException {
         long now = clock.now();
         long soonest = Long.MAX_VALUE;
@@ -487,13 +490,16 @@ public final class RawPlayer {
         }
         long until = now + soonest + part(thousandths);
         clock.sleepUntil(until);
-        // What is asked while the end is still forgiven for the machine's sake shows nothing.
+        // Also wait out the machine's lag, because a late expiry is tolerated for that long.
         while (lag != null && thousandths > 0 && clock.now() < until + lag.during(history)) {
             clock.sleepUntil(until + lag.during(history));
         }
     }
 
-    /** Until the lease that ends first does, or has by what the store declares; at most {@link Long#MAX_VALUE}. */
+    /**
+     * Returns the time until the first lease ends, or until its latest declared end if {@code latestEnd} is set.
+     * Returns {@link Long#MAX_VALUE} if there is no such lease.
+     */
     private long left(List<ClaimAttempt> all, boolean latestEnd, long now) {
         long soonest = Long.MAX_VALUE;
         for (ClaimAttempt each : all) {
@@ -548,7 +554,10 @@ public final class RawPlayer {
         }
     }
 
-    /** Later where the machine is late: what is carried out while the end is still forgiven for its sake shows nothing. */
+    /**
+     * Ends a hold-up. One that must outlast a lease is extended by the machine's lag, because a late expiry is
+     * tolerated for that long.
+     */
     private void end(HoldUp begun, long until, boolean pastTheEnd) {
         long forgiven = lag != null && pastTheEnd ? until + lag.during(history) : until;
         if (clock.now() < forgiven && hold == begun) {
@@ -574,7 +583,7 @@ public final class RawPlayer {
         try {
             clients.get(each.client).release(each.claim);
         } catch (RuntimeException e) {
-            // It ends by itself, and nobody uses its name again.
+            // The claim expires by itself, and its name is not used again.
         }
     }
 

@@ -14,9 +14,9 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A list of steps, with where it came from: a line of the corpus or a seed.
+ * A list of steps and its origin: a line of the corpus, or a seed.
  *
- * @param origin what makes the same scenario again
+ * @param origin the title or seed that reproduces the scenario
  * @param source null unless the scenario was generated
  */
 public record Scenario(
@@ -38,7 +38,7 @@ public record Scenario(
         steps = List.copyOf(steps);
     }
 
-    /** The fixed scenarios, which run first: what each rule needs to be seen, and what was found once. */
+    /** The fixed scenarios, which run first: those that exercise each rule, and regression cases. */
     public static List<Scenario> corpus() {
         return fixed("corpus.txt", "corpus, ");
     }
@@ -64,7 +64,7 @@ public record Scenario(
         return all;
     }
 
-    /** Steps between semicolons, as {@link #text} prints them. */
+    /** Parses steps separated by semicolons, as {@link #text} prints them. */
     public static Scenario parse(String origin, String text) {
         List<Step> steps = new ArrayList<>();
         for (String step : text.split(";", -1)) {
@@ -75,7 +75,7 @@ public record Scenario(
         return new Scenario(origin, steps);
     }
 
-    /** A script, or the title of a fixed one. */
+    /** Returns the fixed scenario with this title, or else parses the text as a script. */
     public static Scenario named(String text) {
         for (List<Scenario> fixed : List.of(corpus(), processes())) {
             for (Scenario each : fixed) {
@@ -87,7 +87,7 @@ public record Scenario(
         return parse("mortise.tck.replay", text);
     }
 
-    /** Whether there is something to play, by clients and names that there are. */
+    /** Whether the scenario has steps, and all of them use valid clients and names. */
     public boolean isPlayable() {
         return !steps.isEmpty()
                 && steps.stream()

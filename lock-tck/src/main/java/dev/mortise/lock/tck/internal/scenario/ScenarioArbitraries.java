@@ -17,10 +17,10 @@ import net.jqwik.api.Tuple.Tuple2;
 public final class ScenarioArbitraries {
     static final List<Integer> WAITS = List.of(10, 50, 150, 340, 500, 700, 990, 1200, 2500);
 
-    /** Well before the end of a lease, or after the store has ended it. */
+    /** The ends of hold-ups: well before a lease expires, or after the store has ended it. */
     private static final List<Integer> HOLDS = List.of(-400, 150, 150);
 
-    /** Around the holder's deadline and the end of the lease in the store. */
+    /** Offsets around the holder's deadline and the end of the lease in the store. */
     private static final List<Integer> EDGES = List.of(-400, -20, -13, -9, -4, 1, 4, 12, 40);
 
     private static final int SCHEDULE_STEPS = 14;
@@ -48,7 +48,10 @@ public final class ScenarioArbitraries {
                         weighted(6, Kind.READ, Kind.WRITE)));
     }
 
-    /** Client processes that are paused and killed, with up to two of the given store faults, which may overlap. */
+    /**
+     * Steps for client processes that are paused and killed, with up to two of the given store faults, which run in the
+     * background of the other steps.
+     */
     static Arbitrary<List<Step>> schedules(List<Fault> faults) {
         Arbitrary<List<Step>> steps = steps(
                 4,

@@ -61,7 +61,7 @@ public record Step(Kind kind, int client, int name, int amount) {
         /** The holder writes a value based on its latest read. */
         WRITE("cn"),
 
-        // Only where there are clients with an engine.
+        // The remaining kinds apply only to clients with an engine.
         /** Kills the client's process and starts a replacement. */
         KILL("c"),
         /**
@@ -69,7 +69,10 @@ public record Step(Kind kind, int client, int name, int amount) {
          * waits for the previous one to end; the following steps continue meanwhile.
          */
         FAULT("fa"),
-        /** Sets what happens to the client's next call; {@code amount} is an index into the list of fates. */
+        /**
+         * Sets what the simulated network does to the client's next call; {@code amount} is an index into
+         * {@code SimulatedClient.Fate}.
+         */
         FATE("ca"),
         /** Pauses the client's process for {@code amount}. */
         STOP("ca"),
@@ -87,7 +90,7 @@ public record Step(Kind kind, int client, int name, int amount) {
         }
     }
 
-    /** By their numbers in scripts as data. */
+    /** The faults, indexed as in the {@code name} of a fault step. */
     private static final List<Fault> FAULTS = List.of(Fault.values());
 
     public Step {
@@ -112,7 +115,7 @@ public record Step(Kind kind, int client, int name, int amount) {
         return new Step(kind, client, name, amount);
     }
 
-    /** Lasts so many thousandths of a lease. */
+    /** Creates a fault step that lasts {@code amount} thousandths of a lease. */
     static Step fault(Fault fault, int amount) {
         return new Step(Kind.FAULT, 0, FAULTS.indexOf(fault), amount);
     }
@@ -121,7 +124,7 @@ public record Step(Kind kind, int client, int name, int amount) {
         return FAULTS.get(name);
     }
 
-    /** As it is written in a script. */
+    /** Returns the constant's spelling in a script. */
     public static String word(Enum<?> constant) {
         return constant.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }

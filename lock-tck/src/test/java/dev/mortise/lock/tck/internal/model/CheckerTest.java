@@ -13,7 +13,7 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Histories made by hand, good and bad: what each rule must see, and what it must not. Times are in milliseconds. */
+/** Handwritten histories that show what each rule must detect and what it must allow. Times are in milliseconds. */
 class CheckerTest {
     private static final long MS = 1_000_000;
     private static final long LEASE = 1_000 * MS;
@@ -37,7 +37,7 @@ class CheckerTest {
                 .toList();
     }
 
-    /** With a fault from 1,000 to 2,000 ms, and 100 ms of grace. */
+    /** Returns the broken rules, given a fault from 1,000 to 2,000 ms and a grace period of 100 ms. */
     private static List<Rule> brokenThroughFault(boolean forgets, Event... events) {
         History history = new History();
         Stream.of(events).forEach(history::add);
@@ -50,7 +50,10 @@ class CheckerTest {
                 .toList();
     }
 
-    /** Until a lease after its end, and the grace, what a fault has touched excuses a refusal; no longer. */
+    /**
+     * A claim that a fault affected justifies refusals for one lease plus the grace period after the fault, and no
+     * longer.
+     */
     @Test
     void refusalAfterAFault() {
         Event held = grant(0, 0, 500, 505, 1);
@@ -58,14 +61,14 @@ class CheckerTest {
                 .isEmpty();
         assertThat(brokenThroughFault(false, held, event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 3_120, 3_125)))
                 .containsExactly(Rule.R3_1);
-        // Not by the one that was over before, unless the store may know it again.
+        // A claim released before the fault justifies nothing, unless the store may restore it.
         Event over = event(0, 0, Op.RELEASE, Outcome.DONE, 600, 605);
         Event refused = event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 2_500, 2_505);
         assertThat(brokenThroughFault(false, held, over, refused)).containsExactly(Rule.R2_4, Rule.R1_2);
         assertThat(brokenThroughFault(true, held, over, refused)).isEmpty();
     }
 
-    /** While it lasts a refusal needs no excuse. */
+    /** A refusal during a fault needs no justification. */
     @Test
     void refusalDuringAFault() {
         assertThat(brokenThroughFault(false, event(0, 0, Op.ACQUIRE, Outcome.REFUSED, 1_500, 1_505)))
@@ -94,7 +97,7 @@ class CheckerTest {
                 .isTrue();
     }
 
-    /** A release that is acknowledged after it ends the excuse, but for a request that may still be on its way. */
+    /** After a release is acknowledged, the claim justifies no refusal, unless its acquire may still be in flight. */
     @Test
     void releaseAfterAFault() {
         Event released = event(0, 0, Op.RELEASE, Outcome.REFUSED, 2_100, 2_105);
@@ -105,7 +108,7 @@ class CheckerTest {
         assertThat(brokenThroughFault(false, unknown, released, refused)).isEmpty();
     }
 
-    /** A fault is no excuse for two holders, nor for a token that comes twice. */
+    /** A fault excuses neither two holders nor a repeated token. */
     @Test
     void twoHoldersThroughAFault() {
         Event held = grant(0, 0, 990, 995, 2);
@@ -114,7 +117,7 @@ class CheckerTest {
                 .containsExactlyInAnyOrder(Rule.R5_1, Rule.R5_2, Rule.R5_3, Rule.R5_5);
     }
 
-    /** What a finding means depends on what is declared. */
+    /** The rule under which a violation is reported depends on the declaration. */
     @Test
     void findingsByDeclaration() {
         Guarantees g = Guarantees.builder(Consistency.BEST_EFFORT)
@@ -137,7 +140,7 @@ class CheckerTest {
         assertThat(FaultTable.underOneFault(Rule.R6_8, none, g)).isEqualTo(Rule.R6_8);
     }
 
-    /** Holders one after the other, by release and by the end of the lease. */
+    /** Successive holders are valid, both after a release and after an expiry. */
     @Test
     void goodHistory() {
         assertThat(broken(
@@ -149,7 +152,7 @@ class CheckerTest {
                 .isEmpty();
     }
 
-    /** An acquire that was granted before its answer is not an overlap. */
+    /** A claim counts as held only from its response until its deadline, so a slow response causes no overlap. */
     @Test
     void slowAnswerIsNoOverlap() {
         assertThat(broken(grant(0, 0, 0, 900, 1), grant(1, 1, 1_001, 1_005, 2))).isEmpty();
@@ -161,7 +164,7 @@ class CheckerTest {
         assertThat(broken(grant(0, 0, 0, 5, 1), grant(1, 1, 500, 505, 2))).containsExactly(Rule.R1_1);
     }
 
-    /** From the call of its release on, a holder counts on nothing. */
+    /** A holder stops relying on its claim when it calls release. */
     @Test
     void releaseUnderWayIsNoHolder() {
         assertThat(broken(
@@ -193,7 +196,7 @@ class CheckerTest {
                 .contains(Rule.R2_4);
     }
 
-    /** While a release is under way, or had no answer, a refusal is excused. */
+    /** A refusal is justified while a release is in progress, or after one that got no response. */
     @Test
     void refusedDuringRelease() {
         assertThat(broken(
@@ -224,7 +227,7 @@ class CheckerTest {
                 .isEmpty();
     }
 
-    /** What was done to the claim tells why it ended early. */
+    /** The calls made during a claim decide which rule its early end breaks. */
     @Test
     void endedByAStranger() {
         assertThat(broken(
@@ -271,7 +274,7 @@ class CheckerTest {
                 .containsExactly(Rule.R3_3);
     }
 
-    /** A call that has waited in the store is judged by the end of the wait, not by when it was made. */
+    /** A call that waited in the store is judged at the end of the wait, not at its start. */
     @Test
     void waitedInTheStore() {
         Event hold = Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS);
@@ -294,7 +297,7 @@ class CheckerTest {
                 .isEmpty();
     }
 
-    /** A hold of another name, or one that ended before the lease did, excuses and proves nothing. */
+    /** A hold-up of another name, or one that ended before the lease did, does not affect the verdict. */
     @Test
     void waitedForLess() {
         Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
@@ -310,7 +313,7 @@ class CheckerTest {
                 .isEmpty();
     }
 
-    /** A refusal for which no request was held up is one as any other. */
+    /** A refusal that returns during a hold-up was not blocked, and is judged like any other. */
     @Test
     void refusedDuringTheHold() {
         assertThat(broken(
@@ -320,7 +323,7 @@ class CheckerTest {
                 .isEmpty();
     }
 
-    /** A hold through which something is done is none. */
+    /** A call that succeeds during a hold-up shows that the hold-up blocks nothing. */
     @Test
     void doneDuringTheHold() {
         assertThat(broken(Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 0, 100 * MS), grant(0, 0, 10, 20, 1)))
@@ -333,7 +336,7 @@ class CheckerTest {
                 .value(value);
     }
 
-    /** Two numbers that were made of the same one. */
+    /** Two writes based on the same version lose an update. */
     @Test
     void lostUpdate() {
         assertThat(broken(
@@ -346,7 +349,7 @@ class CheckerTest {
                 .containsExactly(Rule.R5_6);
     }
 
-    /** The write of one that was killed may be there or not; if it was read, it was. */
+    /** A write without a response may or may not have happened. If its version was read, it did. */
     @Test
     void writeWithoutAnswer() {
         Event unknown = access(Op.WRITE, Outcome.UNKNOWN, 10, 0, 1);
@@ -357,7 +360,7 @@ class CheckerTest {
                 .containsExactly(Rule.R5_6);
     }
 
-    /** What has been written is there for whoever reads later. */
+    /** A read after a write must not return the replaced version. */
     @Test
     void readOfWhatIsGone() {
         Event write = access(Op.WRITE, Outcome.DONE, 10, 1, 2);

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class ScenarioTest {
 
-    /** A scenario is its text: printed and read again it is the same. */
+    /** Printing and parsing a scenario gives an equal scenario. */
     @Test
     void isItsText() {
         for (Scenario scenario : Scenario.corpus()) {
@@ -17,7 +17,7 @@ class ScenarioTest {
         }
     }
 
-    /** What is not needed goes, and what is left is as small as it can be. */
+    /** Shrinking removes unneeded steps and minimizes the remaining ones. */
     @Test
     void shrinks() {
         Scenario found = Scenario.parse(
