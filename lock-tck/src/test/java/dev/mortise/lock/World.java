@@ -34,9 +34,9 @@ public final class World {
     private final InMemoryBackend store = new InMemoryBackend(time);
     private final WrongClient wrong;
     private final List<SimulatedClient> clients = new ArrayList<>();
-    private final List<Sent> sent = new ArrayList<>();
+    private final List<RequestLog> sent = new ArrayList<>();
     private final List<Wait> waits = new ArrayList<>();
-    private final List<Known> leases = new ArrayList<>();
+    private final List<TrackedLease> leases = new ArrayList<>();
     private final List<String> broken = new ArrayList<>();
     private final Map<String, Long> freeSince = new HashMap<>();
     private final Set<String> names = new HashSet<>();
@@ -50,15 +50,15 @@ public final class World {
         this.wrong = wrong;
         for (int i = 0; i < clients; i++) {
             this.clients.add(new SimulatedClient(i, time, store, network -> {
-                Sent record = new Sent(network);
+                RequestLog record = new RequestLog(network);
                 sent.add(record);
-                return WrongClient.door(wrong, record, time::nanoTime, handedOut);
+                return WrongClient.wrap(wrong, record, time::nanoTime, handedOut);
             }));
         }
     }
 
     /** Records the requests and responses of each owner, independently of the client's own state. */
-    private final class Sent implements Gateway {
+    private final class RequestLog implements Gateway {
         private final Gateway network;
         final Map<String, Long> asked = new HashMap<>();
         final Map<String, Long> confirmed = new HashMap<>();
@@ -66,7 +66,7 @@ public final class World {
         final Set<String> acknowledged = new HashSet<>();
         final Map<String, Long> unknown = new HashMap<>();
 
-        Sent(Gateway network) {
+        RequestLog(Gateway network) {
             this.network = network;
         }
 
@@ -152,18 +152,18 @@ public final class World {
     }
 
     /** A lease that was handed to a user. */
-    private final class Known {
+    private final class TrackedLease {
         final SimulatedClient client;
         final Lease lease;
         boolean over;
         boolean released;
         boolean evicted;
         boolean disturbed;
-        boolean told;
+        boolean notified;
         boolean judged;
         long evictedAt;
 
-        Known(SimulatedClient client, Lease lease, long largestToken) {
+        TrackedLease(SimulatedClient client, Lease lease, long largestToken) {
             this.client = client;
             this.lease = lease;
             this.evictedAt = evictedClaims.getOrDefault(holdOf(lease).claim().owner(), 0L);
@@ -171,13 +171,13 @@ public final class World {
                     "C5.1",
                     token() > largestToken,
                     () -> lease + " is not above " + largestToken + ", known when it was asked for");
-            for (Known other : leases) {
+            for (TrackedLease other : leases) {
                 boolean same = other.lease.name().equals(lease.name()) && other.token() == token();
                 rule("C5.1", !same, () -> lease + " has the token of " + other.lease);
             }
             this.disturbed = !client.fates.isEmpty() || client.isStopped();
             if (wrong != WrongClient.NOT_TOLD) {
-                lease.onLoss(loss -> told = true);
+                lease.onLoss(loss -> notified = true);
             } else {
                 lease.onLoss(loss -> {});
             }
@@ -196,9 +196,9 @@ public final class World {
                 return hold.state() == Hold.State.HELD;
             }
             if (wrong == WrongClient.REVIVED && hold.state() == Hold.State.LOST) {
-                Sent calls = sent.get(client.number);
+                RequestLog calls = sent.get(client.number);
                 long confirmed = calls.confirmed.getOrDefault(hold.claim().owner(), 0L);
-                return !told || now < confirmed + LEASE.toNanos() - MARGIN;
+                return !notified || now < confirmed + LEASE.toNanos() - MARGIN;
             }
             return hold.state() == Hold.State.HELD && now - hold.end() < 0;
         }
@@ -231,13 +231,13 @@ public final class World {
         held(client, name).ifPresent(this::release);
     }
 
-    private void release(Known known) {
+    private void release(TrackedLease known) {
         known.released = true;
         CompletableFuture<Boolean> unused =
                 known.client.engine.release(holdOf(known.lease), task -> time.schedule(Duration.ZERO, task));
     }
 
-    private Optional<Known> held(int client, String name) {
+    private Optional<TrackedLease> held(int client, String name) {
         return leases.stream()
                 .filter(l -> l.client.number == client && l.lease.name().equals(name) && l.isHeld(time.nanoTime()))
                 .findFirst();
@@ -265,7 +265,7 @@ public final class World {
         store.evict(name);
         long now = time.nanoTime();
         holder.ifPresent(h -> evictedClaims.put(h.owner(), now));
-        for (Known each : leases) {
+        for (TrackedLease each : leases) {
             if (each.lease.name().equals(name)) {
                 each.evicted = true;
                 each.evictedAt =
@@ -286,7 +286,7 @@ public final class World {
     public void handOver(int client, String name) {
         SimulatedClient heir = clients.get(client);
         long now = time.nanoTime();
-        Optional<Known> holder = leases.stream()
+        Optional<TrackedLease> holder = leases.stream()
                 .filter(l -> l.lease.name().equals(name) && l.isHeld(now) && l.lease.isHeld())
                 .findFirst();
         if (holder.isEmpty()
@@ -303,7 +303,7 @@ public final class World {
                     .adopt(Ticket.parse(ticket), ticket, new LeaseOptions(LEASE, Nanos.FOREVER))
                     .ifPresent(lease -> {
                         adoptions++;
-                        Known known = new Known(heir, lease, largestToken);
+                        TrackedLease known = new TrackedLease(heir, lease, largestToken);
                         handedOut.add(holdOf(lease).claim().owner());
                         known.evicted = holder.get().evicted;
                         known.disturbed = true;
@@ -318,7 +318,7 @@ public final class World {
     private long largestToken(String name) {
         return leases.stream()
                 .filter(l -> l.lease.name().equals(name))
-                .mapToLong(Known::token)
+                .mapToLong(TrackedLease::token)
                 .max()
                 .orElse(0);
     }
@@ -326,7 +326,7 @@ public final class World {
     public Optional<Access> access(int client, String name) {
         SimulatedClient of = clients.get(client);
         for (int i = leases.size() - 1; i >= 0 && !of.isStopped(); i--) {
-            Known known = leases.get(i);
+            TrackedLease known = leases.get(i);
             if (known.client == of && known.lease.name().equals(name)) {
                 return Optional.of(new Access(i, known.token(), time.nanoTime()));
             }
@@ -373,7 +373,7 @@ public final class World {
                 waits.remove(wait);
                 if (!wait.future.isCompletedExceptionally()) {
                     wait.future.join().ifPresent(lease -> {
-                        Known known = new Known(wait.client, lease, wait.largestToken);
+                        TrackedLease known = new TrackedLease(wait.client, lease, wait.largestToken);
                         handedOut.add(holdOf(lease).claim().owner());
                         known.evicted = wait.evicted;
                         known.disturbed |= wait.disturbed;
@@ -389,9 +389,9 @@ public final class World {
                                 + " ms after its call");
             }
         }
-        Map<String, Known> holders = new HashMap<>();
-        for (Known known : leases) {
-            look(known, now, holders);
+        Map<String, TrackedLease> holders = new HashMap<>();
+        for (TrackedLease known : leases) {
+            checkLease(known, now, holders);
         }
         for (String name : names) {
             if (store.holder(name).isPresent()) {
@@ -402,7 +402,9 @@ public final class World {
             for (Wait wait : waits) {
                 rule(
                         "C4.2",
-                        behindFault(wait) || !wait.name.equals(name) || now - Math.max(since, wait.asked) < 2 * CALL,
+                        hasDisturbedWaiter(wait)
+                                || !wait.name.equals(name)
+                                || now - Math.max(since, wait.asked) < 2 * CALL,
                         () -> "client " + wait.client.number + " waits for a lock that is free");
             }
         }
@@ -415,22 +417,22 @@ public final class World {
     }
 
     /** Whether the client has a disturbed waiter, which an undisturbed one may be queued behind. */
-    private boolean behindFault(Wait wait) {
+    private boolean hasDisturbedWaiter(Wait wait) {
         return waits.stream().anyMatch(w -> w.client == wait.client && w.disturbed);
     }
 
-    private void look(Known known, long now, Map<String, Known> holders) {
+    private void checkLease(TrackedLease known, long now, Map<String, TrackedLease> holders) {
         Hold hold = holdOf(known.lease);
         boolean held = known.isHeld(now);
         Supplier<String> who = () -> known.lease + " of client " + known.client.number;
         if (held && !known.evicted) {
-            Known other = holders.put(known.lease.name(), known);
+            TrackedLease other = holders.put(known.lease.name(), known);
             rule(
                     "C1.1",
                     other == null,
                     () -> "two holders: " + who.get() + (other == null ? "" : " and " + other.lease));
         }
-        Sent calls = sent.get(known.client.number);
+        RequestLog calls = sent.get(known.client.number);
         Long asked = calls.asked.get(hold.claim().owner());
         Long confirmed = calls.confirmed.get(hold.claim().owner());
         if (asked != null && confirmed != null) {
@@ -472,7 +474,7 @@ public final class World {
     public List<String> quiesce() {
         clients.forEach(client -> client.fates.clear());
         advance(4_000 * MS);
-        for (Known known : List.copyOf(leases)) {
+        for (TrackedLease known : List.copyOf(leases)) {
             if (known.isHeld(time.nanoTime()) && holdOf(known.lease).state() == Hold.State.HELD) {
                 release(known);
             }
@@ -480,12 +482,12 @@ public final class World {
         advance(20 * MS);
         waits.forEach(wait -> wait.future.cancel(true));
         advance(6_000 * MS);
-        for (Known known : leases) {
+        for (TrackedLease known : leases) {
             String who = known.lease + " of client " + known.client.number;
             boolean lost = holdOf(known.lease).state() == Hold.State.LOST;
             rule(
                     "C3.2",
-                    known.told == lost,
+                    known.notified == lost,
                     () -> (lost ? "never told of its loss: " : "told of a loss that was none: ") + who);
             // Only a claim's last lease releases it in the store, unless that lease was handed over.
             boolean last = leases.stream()
@@ -501,7 +503,7 @@ public final class World {
                         () -> "never released in the store: " + who);
             }
         }
-        for (Sent calls : sent) {
+        for (RequestLog calls : sent) {
             calls.unknown.forEach((owner, at) -> {
                 List<Long> released = calls.released.getOrDefault(owner, List.of());
                 rule("C7.1", !released.isEmpty(), () -> "never undone: an acquire without an answer");

@@ -48,11 +48,11 @@ public enum WrongClient {
     }
 
     /** Wraps the network in a gateway with the bug, or returns it unchanged if {@code wrong} is null. */
-    static Gateway door(WrongClient wrong, Gateway network, LongSupplier now, Set<String> handedOut) {
-        return wrong == null ? network : new Door(wrong, network, now, handedOut);
+    static Gateway wrap(WrongClient wrong, Gateway network, LongSupplier now, Set<String> handedOut) {
+        return wrong == null ? network : new FaultyGateway(wrong, network, now, handedOut);
     }
 
-    private static final class Door implements Gateway {
+    private static final class FaultyGateway implements Gateway {
         private final WrongClient wrong;
         private final Gateway network;
         private final LongSupplier now;
@@ -62,7 +62,7 @@ public enum WrongClient {
         private final Set<String> undone = new HashSet<>();
         private final Map<String, Long> tokens = new HashMap<>();
 
-        Door(WrongClient wrong, Gateway network, LongSupplier now, Set<String> handedOut) {
+        FaultyGateway(WrongClient wrong, Gateway network, LongSupplier now, Set<String> handedOut) {
             this.wrong = wrong;
             this.network = network;
             this.now = now;

@@ -50,7 +50,7 @@ public final class TcpProxy implements AutoCloseable {
     public static final Set<Fault> FAULTS = Collections.unmodifiableSet(
             EnumSet.of(Fault.CONNECTIONS_BROKEN, Fault.NETWORK_GONE, Fault.REPLIES_LOST, Fault.REQUESTS_LATE));
 
-    private static final Duration LATE = Duration.ofMillis(500);
+    private static final Duration ABANDON_AFTER = Duration.ofMillis(500);
 
     private static final class ReplyLoss {
         private final Predicate<String> request;
@@ -61,28 +61,28 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
-    private final ServerSocket door;
+    private final ServerSocket listener;
     private final InetSocketAddress server;
     private final Set<Connection> openConnections = ConcurrentHashMap.newKeySet();
     private final Object changed = new Object();
-    private final AtomicReference<@Nullable ReplyLoss> lose = new AtomicReference<>();
+    private final AtomicReference<@Nullable ReplyLoss> pendingLoss = new AtomicReference<>();
     private volatile Mode requests = Mode.PASS;
     private volatile Mode replies = Mode.PASS;
     private volatile Duration delay = Duration.ZERO;
     private volatile boolean refuse;
     private volatile long jitter;
-    private volatile @Nullable Predicate<String> unwanted;
+    private volatile @Nullable Predicate<String> droppedReplies;
 
     /** Starts a proxy for the server at this loopback port. The server need not be running yet. */
     public TcpProxy(int serverPort) throws IOException {
         server = new InetSocketAddress(InetAddress.getLoopbackAddress(), serverPort);
-        door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+        listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         daemon(this::accept);
     }
 
     /** The loopback port that clients connect to. */
     public int port() {
-        return door.getLocalPort();
+        return listener.getLocalPort();
     }
 
     /** Sets the mode for traffic from clients to the server. */
@@ -115,7 +115,7 @@ public final class TcpProxy implements AutoCloseable {
      */
     public BooleanSupplier loseReplyTo(Predicate<String> request) {
         ReplyLoss replyLoss = new ReplyLoss(request);
-        lose.set(replyLoss);
+        pendingLoss.set(replyLoss);
         return () -> replyLoss.happened;
     }
 
@@ -150,8 +150,8 @@ public final class TcpProxy implements AutoCloseable {
 
     /** Discards the matching chunks from the server and forwards all others, until the result is closed. */
     AutoCloseable dropReplies(Predicate<String> matching) {
-        unwanted = matching;
-        return () -> unwanted = null;
+        droppedReplies = matching;
+        return () -> droppedReplies = null;
     }
 
     /**
@@ -227,7 +227,7 @@ public final class TcpProxy implements AutoCloseable {
     public void heal() {
         refuse = false;
         delay = Duration.ZERO;
-        lose.set(null);
+        pendingLoss.set(null);
         requests(Mode.PASS);
         replies(Mode.PASS);
     }
@@ -236,7 +236,7 @@ public final class TcpProxy implements AutoCloseable {
     @Override
     public void close() {
         try {
-            door.close();
+            listener.close();
         } catch (IOException e) {
             throw new AssertionError(e);
         }
@@ -249,17 +249,17 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     private void accept() {
-        while (!door.isClosed()) {
+        while (!listener.isClosed()) {
             Socket client = null;
             try {
-                client = door.accept();
+                client = listener.accept();
                 if (refuse) {
                     reset(client);
                     continue;
                 }
                 Connection connection = new Connection(client, new Socket(server.getAddress(), server.getPort()));
                 openConnections.add(connection);
-                if (door.isClosed()) {
+                if (listener.isClosed()) {
                     connection.reset();
                 }
                 daemon(connection::requests);
@@ -290,7 +290,7 @@ public final class TcpProxy implements AutoCloseable {
         private volatile boolean dropped;
 
         // Guarded by changed.
-        private byte[] rest = {};
+        private byte[] pendingBytes = {};
         private boolean abandoned;
         private boolean held;
         private boolean lossy;
@@ -318,16 +318,16 @@ public final class TcpProxy implements AutoCloseable {
                 OutputStream out = server.getOutputStream();
                 byte[] bytes = new byte[1 << 16];
                 for (int n = read(client, bytes); n >= 0; n = read(client, bytes)) {
-                    ReplyLoss next = lose.get();
+                    ReplyLoss next = pendingLoss.get();
                     if (next != null
                             && next.request.test(new String(bytes, 0, n, StandardCharsets.ISO_8859_1))
-                            && lose.compareAndSet(next, null)) {
+                            && pendingLoss.compareAndSet(next, null)) {
                         replyLoss = next;
                     }
                     LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(jitter + 1));
                     if (passes(true)) {
                         out.write(bytes, 0, n);
-                        out.write(rest);
+                        out.write(pendingBytes);
                     }
                 }
                 awaitPassage(true);
@@ -347,7 +347,7 @@ public final class TcpProxy implements AutoCloseable {
                         lost.happened = true;
                         return;
                     }
-                    Predicate<String> drop = unwanted;
+                    Predicate<String> drop = droppedReplies;
                     if (drop != null && drop.test(new String(bytes, 0, n, StandardCharsets.ISO_8859_1))) {
                         continue;
                     }
@@ -355,7 +355,7 @@ public final class TcpProxy implements AutoCloseable {
                         Thread.sleep(delay.toMillis(), delay.toNanosPart() % 1_000_000);
                     }
                     if (passes(false)) {
-                        answer(out, bytes, n);
+                        writeReply(out, bytes, n);
                     }
                 }
                 awaitPassage(false);
@@ -366,7 +366,7 @@ public final class TcpProxy implements AutoCloseable {
             }
         }
 
-        private void answer(OutputStream out, byte[] bytes, int n) throws IOException {
+        private void writeReply(OutputStream out, byte[] bytes, int n) throws IOException {
             try {
                 out.write(bytes, 0, n);
             } catch (IOException e) {
@@ -388,14 +388,14 @@ public final class TcpProxy implements AutoCloseable {
         }
 
         private boolean passes(boolean up) throws InterruptedException {
-            long patience = System.nanoTime() + LATE.toNanos();
+            long abandonAt = System.nanoTime() + ABANDON_AFTER.toNanos();
             synchronized (changed) {
                 while (!ended && (mode(up) == Mode.HOLD || (up && held))) {
                     if (!up || !held || abandoned) {
                         changed.wait();
                         continue;
                     }
-                    long left = TimeUnit.NANOSECONDS.toMillis(patience - System.nanoTime());
+                    long left = TimeUnit.NANOSECONDS.toMillis(abandonAt - System.nanoTime());
                     if (left > 0) {
                         changed.wait(left);
                     } else {
@@ -413,7 +413,7 @@ public final class TcpProxy implements AutoCloseable {
             abandoned = true;
             try {
                 InputStream in = client.getInputStream();
-                rest = in.readNBytes(in.available());
+                pendingBytes = in.readNBytes(in.available());
             } catch (IOException e) {
                 // The client has already closed the connection.
             }

@@ -27,7 +27,7 @@ final class Browser implements AutoCloseable {
     private final Process process;
     private final WebSocket socket;
     private final BlockingQueue<JsonObject> received = new LinkedBlockingQueue<>();
-    private final List<String> complaints = new ArrayList<>();
+    private final List<String> problems = new ArrayList<>();
     private int calls;
     private String session = "";
 
@@ -121,12 +121,12 @@ final class Browser implements AutoCloseable {
                                 + (session.isEmpty() ? "" : ", \"sessionId\": \"" + session + "\"") + "}",
                         true)
                 .join();
-        JsonObject answer =
+        JsonObject response =
                 await(message -> message.has("id") && message.get("id").getAsInt() == number);
-        if (answer.has("error")) {
-            throw new IOException(method + ": " + answer.get("error"));
+        if (response.has("error")) {
+            throw new IOException(method + ": " + response.get("error"));
         }
-        return answer.getAsJsonObject("result");
+        return response.getAsJsonObject("result");
     }
 
     private interface Which {
@@ -151,14 +151,14 @@ final class Browser implements AutoCloseable {
         String method = message.has("method") ? message.get("method").getAsString() : "";
         switch (method) {
             case "Runtime.exceptionThrown", "Runtime.consoleAPICalled", "Log.entryAdded" ->
-                complaints.add(message.toString());
+                problems.add(message.toString());
             case "Network.requestWillBeSent" -> {
                 String url = Optional.of(message.getAsJsonObject("params"))
                         .map(p -> p.getAsJsonObject("request"))
                         .map(r -> r.get("url").getAsString())
                         .orElse("?");
                 if (!url.startsWith("file:") && !url.startsWith("data:")) {
-                    complaints.add("asked the network for " + url);
+                    problems.add("asked the network for " + url);
                 }
             }
             default -> {}
@@ -181,24 +181,24 @@ final class Browser implements AutoCloseable {
     }
 
     /** Evaluates a JavaScript expression in the page. */
-    JsonElement ask(String expression) throws IOException, InterruptedException {
+    JsonElement evaluate(String expression) throws IOException, InterruptedException {
         JsonObject parameters = new JsonObject();
         parameters.addProperty("expression", expression);
         parameters.addProperty("returnByValue", true);
-        JsonObject answer = call("Runtime.evaluate", parameters.toString());
-        if (answer.has("exceptionDetails")) {
-            throw new IOException(expression + ": " + answer.get("exceptionDetails"));
+        JsonObject response = call("Runtime.evaluate", parameters.toString());
+        if (response.has("exceptionDetails")) {
+            throw new IOException(expression + ": " + response.get("exceptionDetails"));
         }
-        return answer.getAsJsonObject("result").get("value");
+        return response.getAsJsonObject("result").get("value");
     }
 
     /** The console messages, exceptions and network requests since the browser started. */
-    List<String> complaints() {
-        return complaints;
+    List<String> problems() {
+        return problems;
     }
 
     /** Saves the whole page as a PNG. */
-    void picture(Path file) throws IOException, InterruptedException {
+    void screenshot(Path file) throws IOException, InterruptedException {
         String data = call("Page.captureScreenshot", "{\"captureBeyondViewport\": true}")
                 .get("data")
                 .getAsString();

@@ -87,17 +87,17 @@ final class FileStore implements Store, Faults {
     }
 
     Class<?> program() {
-        return wrong == Wrong.HELD_AFTER_THE_DEADLINE ? Deluded.class : ClientProcess.class;
+        return wrong == Wrong.HELD_AFTER_THE_DEADLINE ? AlwaysHeldClient.class : ClientProcess.class;
     }
 
     /** A faulty client that always considers its lease held. */
-    public static final class Deluded extends ClientProcess {
-        Deluded(String[] arguments) {
+    public static final class AlwaysHeldClient extends ClientProcess {
+        AlwaysHeldClient(String[] arguments) {
             super(arguments);
         }
 
         public static void main(String[] arguments) throws Exception {
-            new Deluded(arguments).run();
+            new AlwaysHeldClient(arguments).run();
         }
 
         @Override
@@ -107,8 +107,8 @@ final class FileStore implements Store, Faults {
     }
 
     /** A faulty resource that accepts every token. */
-    public static final class Trusting extends FileResource {
-        public Trusting(String folder) {
+    public static final class UnfencedResource extends FileResource {
+        public UnfencedResource(String folder) {
             super(folder);
         }
 
@@ -131,7 +131,7 @@ final class FileStore implements Store, Faults {
     @Override
     public Optional<ProtectedResource.Reference> resource() {
         if (wrong == Wrong.RESOURCE_WITHOUT_CHECK) {
-            return Optional.of(new ProtectedResource.Reference(Trusting.class, folder.toString()));
+            return Optional.of(new ProtectedResource.Reference(UnfencedResource.class, folder.toString()));
         }
         return Optional.empty();
     }
@@ -170,13 +170,13 @@ final class FileStore implements Store, Faults {
 
     @Override
     public AutoCloseable begin(Fault fault) throws IOException {
-        Path sign = folder.resolve("fault");
-        Files.writeString(sign, fault.name());
+        Path controlFile = folder.resolve("fault");
+        Files.writeString(controlFile, fault.name());
         return () -> {
             if (fault == Fault.SERVER_KILLED) {
                 forget();
             }
-            Files.delete(sign);
+            Files.delete(controlFile);
         };
     }
 
@@ -244,7 +244,7 @@ final class FileStore implements Store, Faults {
             }
         }
         if (callTimeout > 0) {
-            String delay = sign("delay");
+            String delay = controlFile("delay");
             if (!delay.isEmpty()) {
                 LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(Long.parseLong(delay)));
             }
@@ -253,7 +253,7 @@ final class FileStore implements Store, Faults {
         return before;
     }
 
-    private String sign(String name) {
+    private String controlFile(String name) {
         try {
             return Files.readString(folder.resolve(name));
         } catch (IOException e) {
@@ -265,7 +265,7 @@ final class FileStore implements Store, Faults {
     private void reach(long deadline) {
         try {
             while (true) {
-                String fault = sign("fault");
+                String fault = controlFile("fault");
                 if (fault.isEmpty()) {
                     return;
                 }

@@ -47,7 +47,7 @@ class ProcessesTest {
     private static final Duration LONGEST = Duration.ofSeconds(1);
 
     /** How often scenarios are played, at most, if the machine is too busy for them to exercise a rule. */
-    private static final int ENOUGH = 5;
+    private static final int MAX_ROUNDS = 5;
 
     /** A faulty provider that gives each process its own store. No single-process test can detect that. */
     public static final class Lonely implements BackendProvider {
@@ -109,7 +109,7 @@ class ProcessesTest {
         return new Schedules(store, guarantees, "tck-", LEASE, LONGEST, store.program(), 1);
     }
 
-    private static List<Scenario> enough(Schedules schedules) {
+    private static List<Scenario> testSchedules(Schedules schedules) {
         List<Scenario> all = new ArrayList<>(schedules.fixed(1));
         all.addAll(schedules.generated(1, 6));
         return all;
@@ -117,7 +117,7 @@ class ProcessesTest {
 
     /** The merged history shows holders that overlap in separate processes. */
     @Test
-    void lonelyProcessesAreFound() throws Exception {
+    void overlapAcrossProcessesIsDetected() throws Exception {
         Store store = lonely("lonely://here");
         try (Schedules schedules =
                 new Schedules(store, store.connect().guarantees(), "tck-", LEASE, LONGEST, ClientProcess.class, 1)) {
@@ -131,7 +131,7 @@ class ProcessesTest {
 
     /** If the store accepts the kit but refuses its processes, the run fails with the store's own message. */
     @Test
-    void processesThatAreNotLetIn() throws Exception {
+    void refusedProcessesReportTheStoresError() throws Exception {
         Store store = lonely("lonely://full");
         Duration moment = Duration.ofMillis(10);
         try (Schedules schedules =
@@ -145,7 +145,7 @@ class ProcessesTest {
 
     /** A process that could not connect in time is restarted, and the scenario still runs. */
     @Test
-    void processesThatAreLetInLater(@TempDir Path folder) throws Exception {
+    void processThatCannotConnectIsRestarted(@TempDir Path folder) throws Exception {
         Store store = lonely(Lonely.LATE + folder);
         Duration moment = Duration.ofMillis(10);
         try (Schedules schedules =
@@ -159,16 +159,16 @@ class ProcessesTest {
     /** A correct store breaks no rule, and the schedules exercise every rule that processes can test. */
     @Test
     @Slow("tests the kit, not a store")
-    void rightStoreIsRight() throws Exception {
+    void correctStoreBreaksNoRule() throws Exception {
         Set<Rule> missing = EnumSet.of(
                 Rule.R1_1, Rule.R1_2, Rule.R3_1, Rule.R4_3, Rule.R5_2, Rule.R5_6, Rule.R6_2, Rule.R6_3, Rule.R6_4,
                 Rule.R6_7, Rule.R6_8, Rule.R7_1);
         List<String> broken = new ArrayList<>();
         try (FileStore store = new FileStore(null);
                 Schedules schedules = schedules(store)) {
-            List<Scenario> all = enough(schedules);
+            List<Scenario> all = testSchedules(schedules);
             // On a busy machine, a lease can expire before the steps that need it.
-            for (int times = 0; times < ENOUGH && !missing.isEmpty(); times++) {
+            for (int times = 0; times < MAX_ROUNDS && !missing.isEmpty(); times++) {
                 schedules.play(
                         times == 0 ? all : schedules.fixed(times), Long.MAX_VALUE, (scenario, history, verdict) -> {
                             missing.removeAll(verdict.tries().keySet());
@@ -187,7 +187,7 @@ class ProcessesTest {
      * store.
      */
     @Test
-    void ownLeaseThatWasEvicted() throws Exception {
+    void localRefusalAfterEvictionIsNoViolation() throws Exception {
         try (FileStore store = new FileStore(null);
                 Schedules schedules = schedules(store)) {
             for (String script : List.of(
@@ -206,7 +206,7 @@ class ProcessesTest {
 
     /** Surviving each event does not imply surviving both: after data loss, only the clock makes tokens grow. */
     @Test
-    void dataLostAndClockSetBack() throws Exception {
+    void tokensNeedNotSurviveDataLossWithClockStep() throws Exception {
         Guarantees all = Guarantees.builder(Consistency.BEST_EFFORT)
                 .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY)
                 .tokensSurvive(StoreEvent.values())
@@ -239,14 +239,14 @@ class ProcessesTest {
     @ParameterizedTest
     @EnumSource
     @Slow("tests the kit, not a store")
-    void wrongOneIsFound(FileStore.Wrong wrong) throws Exception {
+    void wrongStoreIsFound(FileStore.Wrong wrong) throws Exception {
         try (FileStore store = new FileStore(wrong);
                 Schedules schedules = schedules(store)) {
             // Play the schedule designed for this bug first, to save time. On a busy machine, another may detect it
             // instead.
-            List<Scenario> all = enough(schedules);
+            List<Scenario> all = testSchedules(schedules);
             all.sort(Comparator.comparing(scenario -> !scenario.origin().endsWith(", " + wrong.shownBy)));
-            for (int i = 0; i < ENOUGH * all.size(); i++) {
+            for (int i = 0; i < MAX_ROUNDS * all.size(); i++) {
                 Scenario scenario = all.get(i % all.size());
                 History history = schedules.again(scenario);
                 if (schedules.judge(scenario, history).breaks(wrong.rule)) {
@@ -265,7 +265,7 @@ class ProcessesTest {
 
     /** A server that kept running briefly after STOP would respond during a fault that should block all responses. */
     @Test
-    void aStoppedProcessStandsStill(@TempDir Path folder) throws Exception {
+    void stopSignalReturnsOnlyAfterTheProcessPaused(@TempDir Path folder) throws Exception {
         Path counts = folder.resolve("counts");
         Process process = new ProcessBuilder("sh", "-c", "while :; do echo; done")
                 .redirectOutput(counts.toFile())

@@ -40,7 +40,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 @RealTime
 class ReportTest {
-    private static final String EVIL = "\"><script>alert(1)</script>&'\u202egnp\u0000\u001b[31m";
+    private static final String HOSTILE_TEXT = "\"><script>alert(1)</script>&'\u202egnp\u0000\u001b[31m";
     private static final String SECRET = "correct-horse";
 
     @TempDir
@@ -53,7 +53,7 @@ class ReportTest {
         Map<String, String> about = new LinkedHashMap<>();
         about.put("store", "a sketch");
         about.put("version", "9.9.9");
-        about.put(EVIL, EVIL);
+        about.put(HOSTILE_TEXT, HOSTILE_TEXT);
         about.put("url", "sketch://me:" + SECRET + "@host");
         Store store = new Store() {
             @Override
@@ -95,7 +95,7 @@ class ReportTest {
     private static Report report(Kit kit) {
         return new Report(
                 kit.outcome(),
-                "A run of " + EVIL,
+                "A run of " + HOSTILE_TEXT,
                 "mvn test '-Dmortise.tck.{}'",
                 Instant.EPOCH,
                 Duration.ofMillis(61_500));
@@ -113,15 +113,21 @@ class ReportTest {
         for (int attempt = 0; attempt < 60; attempt++) {
             int client = attempt % 3;
             Outcome outcome = attempt % 5 == 4 ? Outcome.UNKNOWN : attempt % 7 == 6 ? Outcome.REFUSED : Outcome.DONE;
-            history.add(Event.of(client, attempt, EVIL, Op.ACQUIRE, outcome, at, at + ms)
+            history.add(Event.of(client, attempt, HOSTILE_TEXT, Op.ACQUIRE, outcome, at, at + ms)
                     .granted(outcome == Outcome.DONE ? attempt + 1 : 0, at, lease));
             for (int i = 1; outcome == Outcome.DONE && i < 6; i++) {
-                history.add(
-                        Event.of(client, attempt, EVIL, Op.RENEW, Outcome.DONE, at + 20L * i * ms, at + 21L * i * ms)
-                                .granted(attempt + 1, at + 20L * i * ms, lease));
+                history.add(Event.of(
+                                client,
+                                attempt,
+                                HOSTILE_TEXT,
+                                Op.RENEW,
+                                Outcome.DONE,
+                                at + 20L * i * ms,
+                                at + 21L * i * ms)
+                        .granted(attempt + 1, at + 20L * i * ms, lease));
             }
             Op end = attempt % 4 == 3 ? Op.LOST : Op.RELEASE;
-            history.add(Event.of(client, attempt, EVIL, end, Outcome.DONE, at + 150 * ms, at + 151 * ms));
+            history.add(Event.of(client, attempt, HOSTILE_TEXT, end, Outcome.DONE, at + 150 * ms, at + 151 * ms));
             at += 140 * ms;
         }
         return history;
@@ -130,7 +136,7 @@ class ReportTest {
     /** The page is fully readable at both widths and in both color schemes, even with hostile text in it. */
     @Test
     @Slow("page layout")
-    void pageIsReadInABrowser() throws Exception {
+    void pageIsReadableInABrowser() throws Exception {
         Path target = Files.createDirectories(Path.of("target", "report-test"));
         try (Kit broken = run(Wrong.NO_CHECK);
                 Kit right = run(null, "<script>alert(2)</script> has no persistence");
@@ -139,7 +145,7 @@ class ReportTest {
                     .findings()
                     .addShown(new Findings.Shown(
                             Fault.SERVER_KILLED,
-                            "Two held " + EVIL + " at a time; the tokens told them apart.",
+                            "Two held " + HOSTILE_TEXT + " at a time; the tokens told them apart.",
                             true,
                             false,
                             manyCalls()));
@@ -153,51 +159,56 @@ class ReportTest {
                 for (int width : new int[] {360, 1200}) {
                     for (boolean dark : new boolean[] {false, true}) {
                         browser.open(page, width, dark);
-                        look(browser, name, width);
-                        browser.picture(target.resolve(name + "-" + width + (dark ? "-dark" : "") + ".png"));
+                        checkPage(browser, name, width);
+                        browser.screenshot(target.resolve(name + "-" + width + (dark ? "-dark" : "") + ".png"));
                     }
                 }
             }
-            assertThat(browser.complaints()).isEmpty();
+            assertThat(browser.problems()).isEmpty();
         }
     }
 
-    private static void look(Browser browser, String name, int width) throws Exception {
-        assertThat(browser.ask("window.innerWidth").getAsInt()).isEqualTo(width);
-        assertThat(browser.ask("document.documentElement.scrollWidth").getAsInt())
+    private static void checkPage(Browser browser, String name, int width) throws Exception {
+        assertThat(browser.evaluate("window.innerWidth").getAsInt()).isEqualTo(width);
+        assertThat(browser.evaluate("document.documentElement.scrollWidth").getAsInt())
                 .as("wide as a window of " + width + ", without scrolling from side to side")
                 .isLessThanOrEqualTo(width);
-        assertThat(strings(browser.ask("[...document.querySelectorAll('body *')].filter(e => !e.closest('.scroll')"
+        assertThat(strings(browser.evaluate("[...document.querySelectorAll('body *')].filter(e => !e.closest('.scroll')"
                         + " && e.getBoundingClientRect().right > innerWidth + 1).map(e => e.outerHTML.slice(0, 99))")))
                 .as("what is cut at the right edge")
                 .isEmpty();
-        String text = browser.ask("document.body.innerText").getAsString();
+        String text = browser.evaluate("document.body.innerText").getAsString();
         assertThat(text)
                 .contains("A run of \"><script>alert(1)</script>&'\\u202egnp\\u0000\\u001b[31m")
                 .contains("a sketch", Rule.R1_1.must, "release and expiry", "BEST_EFFORT")
                 .doesNotContain(SECRET);
-        assertThat(browser.ask("document.scripts.length").getAsInt()).isZero();
-        assertThat(browser.ask("document.documentElement.lang").getAsString()).isEqualTo("en");
-        assertThat(browser.ask("document.querySelectorAll('table:not(:has(thead th[scope=col]))').length")
+        assertThat(browser.evaluate("document.scripts.length").getAsInt()).isZero();
+        assertThat(browser.evaluate("document.documentElement.lang").getAsString())
+                .isEqualTo("en");
+        assertThat(browser.evaluate("document.querySelectorAll('table:not(:has(thead th[scope=col]))').length")
                         .getAsInt())
                 .as("tables without headers")
                 .isZero();
-        assertThat(strings(browser.ask("(ids => ids.filter((id, i) => ids.indexOf(id) !== i))"
+        assertThat(strings(browser.evaluate("(ids => ids.filter((id, i) => ids.indexOf(id) !== i))"
                         + "([...document.querySelectorAll('[id]')].map(e => e.id))")))
                 .as("ids that are there twice")
                 .isEmpty();
-        assertThat(strings(browser.ask("[...document.querySelectorAll('svg[role=img]')].filter(s => !s.querySelector("
-                        + "'title')?.textContent || !s.querySelector('desc')?.textContent).map(s => s.outerHTML)")))
+        assertThat(
+                        strings(
+                                browser.evaluate(
+                                        "[...document.querySelectorAll('svg[role=img]')].filter(s => !s.querySelector("
+                                                + "'title')?.textContent || !s.querySelector('desc')?.textContent).map(s => s.outerHTML)")))
                 .as("pictures without a title or description")
                 .isEmpty();
-        assertThat(strings(browser.ask(CONTRAST)))
+        assertThat(strings(browser.evaluate(CONTRAST)))
                 .as("text that is hard to read")
                 .isEmpty();
         if (name.equals("broken")) {
             assertThat(text).contains("What is broken", "mortise.tck.replay=", "Effects of undeclared events");
-            assertThat(strings(browser.ask("[...document.querySelectorAll('svg.what text')].map(t => t.textContent)")))
+            assertThat(strings(browser.evaluate(
+                            "[...document.querySelectorAll('svg.what text')].map(t => t.textContent)")))
                     .contains("token 1", "server killed", "acquire #0", "release #0", "stop", "kill");
-            assertThat(strings(browser.ask(OVERLAPS)))
+            assertThat(strings(browser.evaluate(OVERLAPS)))
                     .as("words over each other in a picture")
                     .isEmpty();
         } else {
@@ -285,7 +296,7 @@ class ReportTest {
 
     /** The JSON has the shape that docs/report.md describes, in the same order at each run. */
     @Test
-    void jsonIsForPrograms() throws Exception {
+    void jsonHasTheDocumentedShape() throws Exception {
         try (Kit kit = run(Wrong.NO_CHECK)) {
             String text = report(kit).json();
             assertThat(text).doesNotContain(SECRET);

@@ -50,7 +50,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  */
 class SimulationTest extends VirtualTimeProperty {
     /** The number of scenarios within which each wrong client must be detected. */
-    private static final int ENOUGH = 2_000;
+    private static final int MAX_SCENARIOS = 2_000;
 
     /** Fixed scenarios for the bugs that about one generated scenario in 2,000 exposes. */
     private static final Map<WrongClient, Scenario> RARE = Map.of(
@@ -68,12 +68,12 @@ class SimulationTest extends VirtualTimeProperty {
     private World.Reached reached = new World.Reached(0, 0, 0, 0);
 
     @BeforeEach
-    void quiet() {
+    void disableLogging() {
         log.setLevel(Level.OFF);
     }
 
     @AfterEach
-    void loud() {
+    void restoreLogging() {
         log.setLevel(null);
     }
 
@@ -195,7 +195,7 @@ class SimulationTest extends VirtualTimeProperty {
     @EnumSource
     void wrongClientIsFound(WrongClient wrong) {
         ScenarioGenerator generator = new ScenarioGenerator("", clientSteps());
-        for (int seed = 1; seed <= ENOUGH; seed++) {
+        for (int seed = 1; seed <= MAX_SCENARIOS; seed++) {
             Scenario alone =
                     RARE.getOrDefault(wrong, generator.generate(seed, 1).get(0));
             Scenario scenario = wrong == WrongClient.TOKEN_OF_THE_CLAIM ? crowd(alone) : alone;
@@ -206,7 +206,8 @@ class SimulationTest extends VirtualTimeProperty {
                 return;
             }
         }
-        throw new AssertionError(wrong + " was not found by rule " + wrong.rule + " in " + ENOUGH + " scenarios");
+        throw new AssertionError(
+                wrong + " was not found by rule " + wrong.rule + " in " + MAX_SCENARIOS + " scenarios");
     }
 
     @AfterAll

@@ -17,15 +17,15 @@ import java.util.concurrent.TimeUnit;
  * monitor.
  */
 final class SketchServers {
-    private static final Set<Fault> SILENT =
+    private static final Set<Fault> BLOCK_RESPONSES =
             EnumSet.of(Fault.NETWORK_GONE, Fault.SERVER_STOPPED, Fault.SERVER_KILLED, Fault.DATA_LOST, Fault.DATA_OLD);
 
     private final SketchStore store;
     private final Wrong wrong;
-    private final List<Runnable> kept = new ArrayList<>();
+    private final List<Runnable> delayedRequests = new ArrayList<>();
     private Data data = new Data();
     private Data cutOff;
-    private Fault lasts;
+    private Fault activeFault;
 
     /** Clients with a smaller number were connected when the fault began. */
     private int before;
@@ -73,7 +73,7 @@ final class SketchServers {
     }
 
     void connect() {
-        if (lasts != null && SILENT.contains(lasts)) {
+        if (activeFault != null && BLOCK_RESPONSES.contains(activeFault)) {
             throw unanswered("connect");
         }
     }
@@ -92,18 +92,18 @@ final class SketchServers {
         if (wrong == Wrong.NEVER_RECONNECTS && connection < connections) {
             throw unanswered("a call over a connection that is broken");
         }
-        if (lasts == null) {
+        if (activeFault == null) {
             return;
         }
-        if (lasts == Fault.LEADER_CUT_OFF && client < before && cutOff == null) {
+        if (activeFault == Fault.LEADER_CUT_OFF && client < before && cutOff == null) {
             throw new LockStoreException("sketch", "a call: no leader", "wait", false, null);
         }
-        boolean late = lasts == Fault.REQUESTS_LATE && client < before;
+        boolean late = activeFault == Fault.REQUESTS_LATE && client < before;
         if (late) {
-            kept.add(request);
+            delayedRequests.add(request);
         }
-        if (late || SILENT.contains(lasts)) {
-            silence(callTimeout);
+        if (late || BLOCK_RESPONSES.contains(activeFault)) {
+            awaitTimeout(callTimeout);
             throw unanswered("a call");
         }
     }
@@ -113,16 +113,16 @@ final class SketchServers {
         if (connection != connections) {
             throw unanswered("a call: connection reset");
         }
-        if (lasts == Fault.REPLIES_LOST || (lasts != null && SILENT.contains(lasts))) {
-            silence(callTimeout);
+        if (activeFault == Fault.REPLIES_LOST || (activeFault != null && BLOCK_RESPONSES.contains(activeFault))) {
+            awaitTimeout(callTimeout);
             throw unanswered("a call");
         }
     }
 
-    private void silence(Duration callTimeout) {
+    private void awaitTimeout(Duration callTimeout) {
         long until = System.nanoTime() + callTimeout.toNanos();
-        Fault now = lasts;
-        while ((wrong == Wrong.HANGS && lasts == now) || System.nanoTime() - until < 0) {
+        Fault now = activeFault;
+        while ((wrong == Wrong.HANGS && activeFault == now) || System.nanoTime() - until < 0) {
             try {
                 TimeUnit.NANOSECONDS.timedWait(store, 2_000_000);
             } catch (InterruptedException e) {
@@ -172,7 +172,7 @@ final class SketchServers {
                 case CLOCK_BACK -> step = -TimeUnit.HOURS.toNanos(1);
                 default -> {}
             }
-            lasts = fault == Fault.CONNECTIONS_BROKEN ? null : fault;
+            activeFault = fault == Fault.CONNECTIONS_BROKEN ? null : fault;
             store.notifyAll();
             return () -> end(fault, copy);
         }
@@ -187,7 +187,7 @@ final class SketchServers {
 
     private void end(Fault fault, Data copy) {
         synchronized (store) {
-            lasts = null;
+            activeFault = null;
             cutOff = null;
             step = 0;
             switch (fault) {
@@ -197,9 +197,9 @@ final class SketchServers {
                 default -> {}
             }
             // The network may reorder requests: deliver the last one, such as an undo, first.
-            Collections.reverse(kept);
-            kept.forEach(Runnable::run);
-            kept.clear();
+            Collections.reverse(delayedRequests);
+            delayedRequests.forEach(Runnable::run);
+            delayedRequests.clear();
             store.notifyAll();
         }
     }

@@ -188,7 +188,7 @@ final class SketchStore implements Store, Faults {
 
     /** Blocks a request while one of its names is held up. */
     private void waitWhileHeldUp(Collection<String> names) {
-        long came = clock.now();
+        long arrivedAt = clock.now();
         boolean interrupted = false;
         while (names.stream().map(this::key).anyMatch(held::contains)) {
             if (clock instanceof VirtualClock virtual) {
@@ -204,7 +204,7 @@ final class SketchStore implements Store, Faults {
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
-        arrival = is(Wrong.CLOCK_OF_THE_ARRIVAL) ? came : 0;
+        arrival = is(Wrong.CLOCK_OF_THE_ARRIVAL) ? arrivedAt : 0;
     }
 
     private String key(String name) {
@@ -292,7 +292,7 @@ final class SketchStore implements Store, Faults {
 
     /** What a request does in the store. */
     private interface Request<T, E extends Exception> {
-        T carryOut() throws E;
+        T execute() throws E;
     }
 
     private final class Client implements LockBackend {
@@ -300,7 +300,7 @@ final class SketchStore implements Store, Faults {
         private final Duration callTimeout;
         private final int connection = servers.connections();
         private final Map<String, Long> drawn = new HashMap<>();
-        private final Set<String> thoughtHeld = new HashSet<>();
+        private final Set<String> cachedAsHeld = new HashSet<>();
         private final Set<String> lostReleases = ConcurrentHashMap.newKeySet();
         private final Set<String> lostHeirs = ConcurrentHashMap.newKeySet();
         private volatile boolean isClosed;
@@ -319,23 +319,23 @@ final class SketchStore implements Store, Faults {
                 throw new LockStoreException("sketch", "a call", "open another", false, null);
             }
             int sentOver;
-            T answer;
+            T response;
             synchronized (SketchStore.this) {
                 sentOver = servers.connections();
                 servers.arrive(number, connection, callTimeout, () -> late(request));
                 waitWhileHeldUp(names);
                 at(number);
-                answer = request.carryOut();
+                response = request.execute();
                 SketchStore.this.notifyAll();
             }
-            back(sentOver);
-            return answer;
+            deliverResponse(sentOver);
+            return response;
         }
 
         private <T, E extends Exception> void late(Request<T, E> request) {
             at(number);
             try {
-                request.carryOut();
+                request.execute();
             } catch (Exception e) {
                 throw new IllegalStateException(e);
             }
@@ -344,7 +344,7 @@ final class SketchStore implements Store, Faults {
             }
         }
 
-        private void back(int sentOver) {
+        private void deliverResponse(int sentOver) {
             if (clock instanceof VirtualClock virtual) {
                 virtual.pass(ONE_WAY + delay);
             } else if (delay > 0) {
@@ -450,7 +450,7 @@ final class SketchStore implements Store, Faults {
             if (is(Wrong.REFUSES_NOW_AND_THEN) && ++calls % 4 == 0) {
                 return Attempt.held(Duration.ofMillis(5));
             }
-            if (is(Wrong.RELEASE_UNSEEN) && row == null && thoughtHeld.remove(key)) {
+            if (is(Wrong.RELEASE_UNSEEN) && row == null && cachedAsHeld.remove(key)) {
                 return Attempt.held(Duration.ofMillis(5));
             }
             if (row != null && row.owner.equals(claim.owner())) {
@@ -546,7 +546,7 @@ final class SketchStore implements Store, Faults {
             if (is(Wrong.HELD_IS_A_FAILURE)) {
                 throw new LockStoreException("sketch", "acquire: duplicate key", "try again", false, null);
             }
-            thoughtHeld.add(row.key);
+            cachedAsHeld.add(row.key);
             if (is(Wrong.REFUSAL_LENGTHENS)) {
                 start(row);
             }

@@ -39,7 +39,7 @@ class SpecTest {
 
     /** spec.md matches the tested rules word for word. */
     @Test
-    void specSaysWhatIsTested() throws IOException {
+    void specMatchesTestedRules() throws IOException {
         String expected = rules();
         String spec = Files.readString(SPEC, StandardCharsets.UTF_8);
         assertThat(spec).startsWith("# The rules");
@@ -55,7 +55,7 @@ class SpecTest {
 
     /** The README lists what to check for each backend rule. */
     @Test
-    void readmeHelpsWithEachRule() throws IOException {
+    void readmeHasHintsForEachRule() throws IOException {
         String readme = Files.readString(Path.of("README.md"), StandardCharsets.UTF_8);
         for (Rule rule : Rule.values()) {
             if (rule.scope != Rule.Scope.CLIENT) {
@@ -95,9 +95,9 @@ class SpecTest {
             arguments.add(Files.writeString(file, each.getValue(), StandardCharsets.UTF_8)
                     .toString());
         }
-        ByteArrayOutputStream told = new ByteArrayOutputStream();
-        int result = ToolProvider.getSystemJavaCompiler().run(null, told, told, arguments.toArray(new String[0]));
-        assertThat(result).as(told.toString(StandardCharsets.UTF_8)).isZero();
+        ByteArrayOutputStream output = new ByteArrayOutputStream();
+        int result = ToolProvider.getSystemJavaCompiler().run(null, output, output, arguments.toArray(new String[0]));
+        assertThat(result).as(output.toString(StandardCharsets.UTF_8)).isZero();
     }
 
     /** Each backend rule has exactly one test method, whose name starts with the rule's number. */

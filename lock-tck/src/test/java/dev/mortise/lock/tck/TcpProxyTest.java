@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 
 @RealTime
 class TcpProxyTest {
-    private final BlockingQueue<String> heard = new LinkedBlockingQueue<>();
+    private final BlockingQueue<String> received = new LinkedBlockingQueue<>();
     private final BlockingQueue<String> ends = new LinkedBlockingQueue<>();
     private ServerSocket server;
     private TcpProxy proxy;
@@ -39,7 +39,7 @@ class TcpProxyTest {
             while (!server.isClosed()) {
                 try {
                     Socket client = server.accept();
-                    Thread each = new Thread(() -> answer(client));
+                    Thread each = new Thread(() -> serve(client));
                     each.setDaemon(true);
                     each.start();
                 } catch (IOException e) {
@@ -52,13 +52,13 @@ class TcpProxyTest {
         proxy = new TcpProxy(server.getLocalPort());
     }
 
-    private void answer(Socket client) {
+    private void serve(Socket client) {
         try (client;
                 BufferedReader in =
                         new BufferedReader(new InputStreamReader(client.getInputStream(), StandardCharsets.UTF_8));
                 PrintStream out = new PrintStream(client.getOutputStream(), true, StandardCharsets.UTF_8)) {
             for (String line = in.readLine(); line != null; line = in.readLine()) {
-                heard.add(line);
+                received.add(line);
                 out.println("re " + line);
             }
             ends.add("end");
@@ -91,7 +91,7 @@ class TcpProxyTest {
             return in.readLine();
         }
 
-        String ask(String line) throws IOException {
+        String roundTrip(String line) throws IOException {
             send(line);
             return read(Delays.DEFAULT.longest());
         }
@@ -102,19 +102,19 @@ class TcpProxyTest {
         }
     }
 
-    private String hears() throws InterruptedException {
-        return heard.poll(Delays.DEFAULT.longest().toMillis(), TimeUnit.MILLISECONDS);
+    private String nextReceived() throws InterruptedException {
+        return received.poll(Delays.DEFAULT.longest().toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    private String endsHeard() throws InterruptedException {
+    private String nextClose() throws InterruptedException {
         return ends.poll(Delays.DEFAULT.longest().toMillis(), TimeUnit.MILLISECONDS);
     }
 
     @Test
-    void passes() throws Exception {
+    void forwardsTraffic() throws Exception {
         try (Client client = new Client()) {
-            assertThat(client.ask("a")).isEqualTo("re a");
-            assertThat(client.ask("b")).isEqualTo("re b");
+            assertThat(client.roundTrip("a")).isEqualTo("re a");
+            assertThat(client.roundTrip("b")).isEqualTo("re b");
         }
     }
 
@@ -123,7 +123,7 @@ class TcpProxyTest {
         try (Client client = new Client();
                 Client other = new Client()) {
             BooleanSupplier lost = proxy.loseReplyTo(request -> request.startsWith("two"));
-            assertThat(client.ask("one")).isEqualTo("re one");
+            assertThat(client.roundTrip("one")).isEqualTo("re one");
             assertThat(lost.getAsBoolean()).isFalse();
             client.send("two");
             assertThatThrownBy(() -> {
@@ -134,9 +134,9 @@ class TcpProxyTest {
                     .isInstanceOf(IOException.class)
                     .isNotInstanceOf(SocketTimeoutException.class);
             assertThat(lost.getAsBoolean()).isTrue();
-            assertThat(other.ask("two")).isEqualTo("re two");
+            assertThat(other.roundTrip("two")).isEqualTo("re two");
         }
-        assertThat(heard).containsExactly("one", "two", "two");
+        assertThat(received).containsExactly("one", "two", "two");
     }
 
     @Test
@@ -147,9 +147,9 @@ class TcpProxyTest {
             assertThatThrownBy(() -> client.read(Delays.DEFAULT.shortLease()))
                     .isInstanceOf(SocketTimeoutException.class);
             proxy.heal();
-            assertThat(client.ask("b")).isEqualTo("re b");
+            assertThat(client.roundTrip("b")).isEqualTo("re b");
         }
-        assertThat(heard).containsExactly("b");
+        assertThat(received).containsExactly("b");
     }
 
     @Test
@@ -157,11 +157,11 @@ class TcpProxyTest {
         try (Client client = new Client()) {
             proxy.replies(TcpProxy.Mode.DROP);
             client.send("a");
-            assertThat(hears()).isEqualTo("a");
+            assertThat(nextReceived()).isEqualTo("a");
             assertThatThrownBy(() -> client.read(Delays.DEFAULT.shortLease()))
                     .isInstanceOf(SocketTimeoutException.class);
             proxy.heal();
-            assertThat(client.ask("b")).isEqualTo("re b");
+            assertThat(client.roundTrip("b")).isEqualTo("re b");
         }
     }
 
@@ -173,18 +173,18 @@ class TcpProxyTest {
             assertThatThrownBy(() -> client.read(Delays.DEFAULT.shortLease()))
                     .isInstanceOf(SocketTimeoutException.class);
         }
-        assertThat(heard).isEmpty();
+        assertThat(received).isEmpty();
         proxy.heal();
-        assertThat(hears()).isEqualTo("late");
+        assertThat(nextReceived()).isEqualTo("late");
     }
 
     @Test
     void delaysReplies() throws Exception {
         try (Client client = new Client()) {
-            client.ask("warm");
+            client.roundTrip("warm");
             proxy.delayReplies(Delays.DEFAULT.shortLease());
             long before = System.nanoTime();
-            assertThat(client.ask("a")).isEqualTo("re a");
+            assertThat(client.roundTrip("a")).isEqualTo("re a");
             assertThat(System.nanoTime() - before)
                     .isGreaterThanOrEqualTo(Delays.DEFAULT.shortLease().toNanos());
         }
@@ -193,9 +193,9 @@ class TcpProxyTest {
     @Test
     void cutsAndRefuses() throws Exception {
         try (Client client = new Client()) {
-            client.ask("a");
+            client.roundTrip("a");
             proxy.refuse(true);
-            assertThat(client.ask("b")).isEqualTo("re b");
+            assertThat(client.roundTrip("b")).isEqualTo("re b");
             proxy.cut();
             assertThatThrownBy(() -> {
                         if (client.read(Delays.DEFAULT.longest()) == null) {
@@ -207,7 +207,7 @@ class TcpProxyTest {
         }
         assertThatThrownBy(() -> {
                     try (Client refused = new Client()) {
-                        if (refused.ask("c") == null) {
+                        if (refused.roundTrip("c") == null) {
                             throw new IOException("end");
                         }
                     }
@@ -216,7 +216,7 @@ class TcpProxyTest {
                 .isNotInstanceOf(SocketTimeoutException.class);
         proxy.heal();
         try (Client client = new Client()) {
-            assertThat(client.ask("d")).isEqualTo("re d");
+            assertThat(client.roundTrip("d")).isEqualTo("re d");
         }
     }
 
@@ -235,63 +235,63 @@ class TcpProxyTest {
                 .isNotInstanceOf(SocketTimeoutException.class);
     }
 
-    private static void assertSilent(Client client) {
+    private static void assertTimesOut(Client client) {
         assertThatThrownBy(() -> client.read(Delays.DEFAULT.shortLease())).isInstanceOf(SocketTimeoutException.class);
     }
 
     @Test
     void breaksConnectionsOnce() throws Exception {
         try (Client client = new Client()) {
-            client.ask("a");
+            client.roundTrip("a");
             try (AutoCloseable fault = begin(Fault.CONNECTIONS_BROKEN);
                     Client other = new Client()) {
                 assertBroken(client);
-                assertThat(other.ask("b")).isEqualTo("re b");
+                assertThat(other.roundTrip("b")).isEqualTo("re b");
             }
         }
     }
 
     /** Neither data nor a close gets through, and a connection that lost data is reset when the fault ends. */
     @Test
-    void networkIsGone() throws Exception {
+    void networkGoneDropsDataAndCloses() throws Exception {
         try (Client idle = new Client();
                 Client busy = new Client();
                 Client leaving = new Client()) {
-            idle.ask("1");
-            busy.ask("2");
-            leaving.ask("3");
-            heard.clear();
+            idle.roundTrip("1");
+            busy.roundTrip("2");
+            leaving.roundTrip("3");
+            received.clear();
             try (AutoCloseable fault = begin(Fault.NETWORK_GONE)) {
                 busy.send("lost");
                 leaving.close();
-                assertSilent(busy);
+                assertTimesOut(busy);
                 try (Client late = new Client()) {
                     late.send("lost too");
-                    assertSilent(late);
+                    assertTimesOut(late);
                 }
-                assertThat(heard).isEmpty();
+                assertThat(received).isEmpty();
                 assertThat(ends).isEmpty();
             }
             assertBroken(busy);
-            assertThat(idle.ask("4")).isEqualTo("re 4");
+            assertThat(idle.roundTrip("4")).isEqualTo("re 4");
         }
-        assertThat(heard).contains("4").doesNotContain("lost", "lost too");
+        assertThat(received).contains("4").doesNotContain("lost", "lost too");
     }
 
     @Test
-    void repliesAreLostAndThenTheConnection() throws Exception {
+    void lostRepliesResetTheConnectionAfterwards() throws Exception {
         try (Client idle = new Client();
                 Client busy = new Client()) {
-            idle.ask("1");
-            busy.ask("2");
-            heard.clear();
+            idle.roundTrip("1");
+            busy.roundTrip("2");
+            received.clear();
             try (AutoCloseable fault = begin(Fault.REPLIES_LOST)) {
                 busy.send("a");
-                assertThat(hears()).isEqualTo("a");
-                assertSilent(busy);
+                assertThat(nextReceived()).isEqualTo("a");
+                assertTimesOut(busy);
             }
             assertBroken(busy);
-            assertThat(idle.ask("b")).isEqualTo("re b");
+            assertThat(idle.roundTrip("b")).isEqualTo("re b");
         }
     }
 
@@ -299,9 +299,9 @@ class TcpProxyTest {
     void requestsOfOldConnectionsAreLate() throws Exception {
         try (Client old = new Client();
                 Client leaving = new Client()) {
-            old.ask("1");
-            leaving.ask("2");
-            heard.clear();
+            old.roundTrip("1");
+            leaving.roundTrip("2");
+            received.clear();
             try (AutoCloseable fault = begin(Fault.REQUESTS_LATE)) {
                 old.send("late");
                 old.send("and more");
@@ -309,21 +309,21 @@ class TcpProxyTest {
                 leaving.close();
                 assertBroken(old);
                 try (Client young = new Client()) {
-                    assertThat(young.ask("a")).isEqualTo("re a");
-                    assertThat(hears()).isEqualTo("a");
+                    assertThat(young.roundTrip("a")).isEqualTo("re a");
+                    assertThat(nextReceived()).isEqualTo("a");
                 }
-                assertThat(endsHeard()).as("of the young one").isNotNull();
-                assertThat(heard).isEmpty();
+                assertThat(nextClose()).as("of the young one").isNotNull();
+                assertThat(received).isEmpty();
                 assertThat(ends).isEmpty();
             }
-            assertThat(List.of(hears(), hears(), hears())).containsSubsequence("late", "and more");
-            assertThat(endsHeard()).as("behind what was late").isNotNull();
-            assertThat(endsHeard()).as("behind the orphan").isNotNull();
+            assertThat(List.of(nextReceived(), nextReceived(), nextReceived())).containsSubsequence("late", "and more");
+            assertThat(nextClose()).as("behind what was late").isNotNull();
+            assertThat(nextClose()).as("behind the orphan").isNotNull();
         }
     }
 
     @Test
-    void causesNothingThatIsNotOfTheNetwork() {
+    void rejectsFaultThatIsNotANetworkFault() {
         assertThatThrownBy(() -> begin(Fault.SERVER_KILLED))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("fault: SERVER_KILLED");

@@ -79,7 +79,7 @@ class WrongBackendsTest {
 
     /** A correct backend breaks no rule in the scenarios that find the wrong ones. */
     @Test
-    void rightBackendIsRight() {
+    void correctBackendBreaksNoRule() {
         assertThat(SCENARIOS).filteredOn(Scenario::isGenerated).hasSize(120);
         for (Scenario scenario : SCENARIOS) {
             Verdict verdict = judge(null, scenario);

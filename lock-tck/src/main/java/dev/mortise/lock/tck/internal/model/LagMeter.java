@@ -10,16 +10,16 @@ import java.util.concurrent.TimeUnit;
  * every 5 ms and keeps the last five minutes. Thread-safe.
  */
 public final class LagMeter implements AutoCloseable {
-    private static final long STEP = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long REMEMBERED = TimeUnit.MINUTES.toNanos(5);
+    private static final long INTERVAL = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long RETENTION = TimeUnit.MINUTES.toNanos(5);
 
     /** Four steps can each be delayed: detecting an expiry, storing it, sending the notification and receiving it. */
-    private static final int HANDS = 4;
+    private static final int DELAYED_STEPS = 4;
 
-    private final Deque<Late> all = new ArrayDeque<>();
+    private final Deque<Sample> all = new ArrayDeque<>();
     private final Thread thread = Threads.daemon("lock-tck-lag", this::measure);
 
-    private record Late(long when, long by) {}
+    private record Sample(long when, long by) {}
 
     public LagMeter() {
         thread.start();
@@ -29,22 +29,22 @@ public final class LagMeter implements AutoCloseable {
         try {
             while (true) {
                 long before = System.nanoTime();
-                TimeUnit.NANOSECONDS.sleep(STEP);
+                TimeUnit.NANOSECONDS.sleep(INTERVAL);
                 long now = System.nanoTime();
-                add(new Late(now, now - before - STEP));
+                add(new Sample(now, now - before - INTERVAL));
             }
         } catch (InterruptedException e) {
             // The meter was closed.
         }
     }
 
-    private synchronized void add(Late late) {
+    private synchronized void add(Sample late) {
         // An earlier, smaller sample can never be the maximum again.
         while (!all.isEmpty() && all.peekLast().by <= late.by) {
             all.removeLast();
         }
         all.addLast(late);
-        while (late.when - all.element().when > REMEMBERED) {
+        while (late.when - all.element().when > RETENTION) {
             all.remove();
         }
     }
@@ -52,10 +52,10 @@ public final class LagMeter implements AutoCloseable {
     /** Returns the delay to allow for, in nanoseconds, based on the worst sample since the history began. */
     public synchronized long during(History history) {
         long begun = history.events().stream().mapToLong(Event::invoked).min().orElse(Long.MAX_VALUE);
-        return HANDS
+        return DELAYED_STEPS
                 * all.stream()
                         .filter(late -> late.when - begun >= 0)
-                        .mapToLong(Late::by)
+                        .mapToLong(Sample::by)
                         .max()
                         .orElse(0);
     }

@@ -29,12 +29,12 @@ final class Quarantines {
         if (disturbances.stream().noneMatch(e -> e.invoked() <= until)) {
             return false;
         }
-        long calm = disturbances.stream().mapToLong(Event::returned).reduce(until, Math::max);
+        long undisturbedFrom = disturbances.stream().mapToLong(Event::returned).reduce(until, Math::max);
         Event finder = events.stream()
                 .filter(e -> e.op() == Op.ACQUIRE
                         && e.outcome() != Outcome.UNKNOWN
                         && e.name().equals(refusal.name())
-                        && e.invoked() > calm)
+                        && e.invoked() > undisturbedFrom)
                 .findFirst()
                 .orElse(refusal);
         return refusal.invoked() <= finder.returned() + (finder.outcome() == Outcome.DONE ? 0 : length);

@@ -29,14 +29,14 @@ final class ResourceChecks {
                 read.add(e.name() + " " + e.value());
             }
         }
-        Map<String, Event> madeOf = new HashMap<>();
+        Map<String, Event> writesByBase = new HashMap<>();
         Set<String> seen = new HashSet<>();
         for (Event e : context.events) {
             boolean done = e.outcome() == Outcome.DONE
                     || (e.outcome() == Outcome.UNKNOWN && read.contains(e.name() + " " + e.value()));
             if (e.op() == Op.WRITE && done) {
                 context.tried(Rule.R5_6);
-                Event other = madeOf.putIfAbsent(e.name() + " " + e.since(), e);
+                Event other = writesByBase.putIfAbsent(e.name() + " " + e.since(), e);
                 if (other != null && seen.add(e.name())) {
                     context.report(
                             Rule.R5_6,
@@ -48,7 +48,7 @@ final class ResourceChecks {
         }
         for (Event e : context.events) {
             if (e.op() == Op.READ && e.outcome() == Outcome.DONE) {
-                Event next = madeOf.get(e.name() + " " + e.value());
+                Event next = writesByBase.get(e.name() + " " + e.value());
                 if (next != null && next.outcome() == Outcome.DONE) {
                     context.tried(Rule.R5_6);
                     if (next.returned() < e.invoked() && seen.add(e.name())) {

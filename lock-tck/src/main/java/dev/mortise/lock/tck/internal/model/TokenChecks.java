@@ -27,13 +27,13 @@ final class TokenChecks {
         }
         List<ClaimState> byCall = new ArrayList<>(granted);
         byCall.sort(Comparator.comparingLong(l -> l.first.invoked()));
-        List<ClaimState> byAnswer = new ArrayList<>(granted);
-        byAnswer.sort(Comparator.comparingLong(l -> l.answered));
+        List<ClaimState> byResponse = new ArrayList<>(granted);
+        byResponse.sort(Comparator.comparingLong(l -> l.answered));
         ClaimState largest = null;
         int next = 0;
         for (ClaimState claim : byCall) {
-            while (next < byAnswer.size() && byAnswer.get(next).answered < claim.first.invoked()) {
-                ClaimState answered = byAnswer.get(next++);
+            while (next < byResponse.size() && byResponse.get(next).answered < claim.first.invoked()) {
+                ClaimState answered = byResponse.get(next++);
                 if (largest == null || answered.token > largest.token) {
                     largest = answered;
                 }

@@ -21,16 +21,16 @@ import org.jspecify.annotations.Nullable;
  */
 final class ClassArchive {
     /** A class path directory with this many files holds more than classes; it may be a home directory. */
-    private static final int MOST_FILES = 20_000;
+    private static final int MAX_FILES = 20_000;
 
     /** The exit status after SIGKILL: 128 plus the signal's number. */
     private static final int KILLED = 128 + 9;
 
-    private static final int MOST_FAILURES = 3;
+    private static final int MAX_FAILURES = 3;
 
-    static final ClassArchive ONE = new ClassArchive();
+    static final ClassArchive INSTANCE = new ClassArchive();
 
-    private @Nullable CompletableFuture<Void> making;
+    private @Nullable CompletableFuture<Void> creation;
     private int failures;
     private @Nullable Path folder;
     private volatile List<String> options = List.of("-cp", System.getProperty("java.class.path"));
@@ -53,9 +53,9 @@ final class ClassArchive {
         CompletableFuture<Void> mine = new CompletableFuture<>();
         CompletableFuture<Void> first;
         synchronized (this) {
-            first = making;
+            first = creation;
             if (first == null) {
-                making = mine;
+                creation = mine;
             }
         }
         if (first != null) {
@@ -77,8 +77,8 @@ final class ClassArchive {
         } finally {
             // The process was killed when its run closed, or could not connect to its store. Another run may try again.
             synchronized (this) {
-                if (again && ++failures < MOST_FAILURES) {
-                    making = null;
+                if (again && ++failures < MAX_FAILURES) {
+                    creation = null;
                 }
             }
             mine.complete(null);
@@ -131,9 +131,9 @@ final class ClassArchive {
     private static String jar(Path of, Path to) throws IOException {
         List<Path> files;
         try (Stream<Path> all = Files.walk(of)) {
-            files = all.limit(MOST_FILES).toList();
+            files = all.limit(MAX_FILES).toList();
         }
-        if (files.size() == MOST_FILES) {
+        if (files.size() == MAX_FILES) {
             throw new IOException("too many files in " + of);
         }
         try (OutputStream out = Files.newOutputStream(to);

@@ -35,7 +35,7 @@ final class ClientLog {
     private final long callTimeout;
     private final List<String[]> lines = new ArrayList<>();
     private final Map<Integer, String> name = new HashMap<>();
-    private final Map<Integer, Long> asked = new HashMap<>();
+    private final Map<Integer, Long> requested = new HashMap<>();
     private final Map<Integer, String[]> adopting = new HashMap<>();
     private final Map<Integer, Long> releasing = new HashMap<>();
     private final Map<Integer, Long> detaching = new HashMap<>();
@@ -46,7 +46,7 @@ final class ClientLog {
     private final Set<Integer> held = new HashSet<>();
 
     /** When this client last held each lock, by name. */
-    private final Map<String, Long> had = new HashMap<>();
+    private final Map<String, Long> lastHeld = new HashMap<>();
 
     private final long length;
 
@@ -90,7 +90,7 @@ final class ClientLog {
         }
         // Requests in flight at the kill took effect within a call timeout, if at all.
         long dead = kill.until + callTimeout;
-        asked.forEach((attempt, at) -> add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, at, dead));
+        requested.forEach((attempt, at) -> add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, at, dead));
         adopting.forEach((attempt, w) -> adopted(attempt, w, Outcome.UNKNOWN, dead));
         releasing.forEach((attempt, at) -> add(attempt, Op.RELEASE, Outcome.UNKNOWN, at, dead));
         detaching.forEach((attempt, at) -> add(attempt, Op.RENEW, Outcome.UNKNOWN, at, dead));
@@ -107,16 +107,16 @@ final class ClientLog {
         switch (w[0]) {
             case "acquire" -> {
                 name.put(attempt, w[3]);
-                asked.put(attempt, at);
+                requested.put(attempt, at);
             }
             case "granted" -> {
                 grant(attempt, at, w);
-                history.add(event(attempt, Op.ACQUIRE, Outcome.DONE, asked(attempt, at), at)
+                history.add(event(attempt, Op.ACQUIRE, Outcome.DONE, requested(attempt, at), at)
                         .granted(Long.parseLong(w[3]), since(w[4]), length));
             }
             case "refused" -> {
-                long begun = asked(attempt, at);
-                if (!hadItself(name.getOrDefault(attempt, ""), begun)) {
+                long begun = requested(attempt, at);
+                if (!heldLockSince(name.getOrDefault(attempt, ""), begun)) {
                     // The client API does not expose the holder's remaining time.
                     history.add(event(attempt, Op.ACQUIRE, Outcome.REFUSED, begun, at)
                             .value(-1));
@@ -124,12 +124,12 @@ final class ClientLog {
             }
             case "unknown" -> {
                 history.unanswered(Op.ACQUIRE, w[3].replace('_', ' '));
-                add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, asked(attempt, at), at);
+                add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, requested(attempt, at), at);
             }
             case "failed" -> {
                 history.failed("client " + client + ": " + w[3].replace('_', ' '));
-                if (asked.containsKey(attempt)) {
-                    add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, asked(attempt, at), at);
+                if (requested.containsKey(attempt)) {
+                    add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, requested(attempt, at), at);
                 }
             }
             case "adopt" -> {
@@ -172,8 +172,8 @@ final class ClientLog {
                         sent = Math.min(sent, stop.from + callTimeout);
                     }
                 }
-                long asked = Math.max(granted.getOrDefault(attempt, sent), before - callTimeout);
-                add(attempt, Op.RENEW, Outcome.UNKNOWN, Math.min(asked, sent), sent);
+                long requested = Math.max(granted.getOrDefault(attempt, sent), before - callTimeout);
+                add(attempt, Op.RENEW, Outcome.UNKNOWN, Math.min(requested, sent), sent);
             }
             case "late" ->
                 history.broken(new Finding(
@@ -227,14 +227,14 @@ final class ClientLog {
     /**
      * Whether the client itself held this lock after {@code then}. Such a refusal need not have come from the store.
      */
-    private boolean hadItself(String lock, long then) {
+    private boolean heldLockSince(String lock, long then) {
         return Stream.of(held, releasing.keySet()).flatMap(Set::stream).anyMatch(own -> lock.equals(name.get(own)))
-                || had.getOrDefault(lock, then) - then > 0;
+                || lastHeld.getOrDefault(lock, then) - then > 0;
     }
 
     private void ended(int attempt, long at) {
         held.remove(attempt);
-        had.put(name.getOrDefault(attempt, ""), at);
+        lastHeld.put(name.getOrDefault(attempt, ""), at);
     }
 
     private void grant(int attempt, long at, String[] w) {
@@ -248,8 +248,8 @@ final class ClientLog {
         return Long.parseLong(deadline) - length + Event.margin(length);
     }
 
-    private long asked(int attempt, long fallback) {
-        Long at = asked.remove(attempt);
+    private long requested(int attempt, long fallback) {
+        Long at = requested.remove(attempt);
         return at == null ? fallback : at;
     }
 

@@ -54,13 +54,13 @@ import org.jspecify.annotations.Nullable;
 public class ClientProcess {
 
     /** The final acquire waits this many times longer if the store has not responded, because it may be slow. */
-    static final int PATIENT = 3;
+    static final int NO_RESPONSE_FACTOR = 3;
 
     /** The interval at which each lease is sampled, in milliseconds. */
-    private static final int LOOK = 10;
+    private static final int SAMPLE_MILLIS = 10;
 
     /** The number of samples within which the client's listener is notified of a renewal. */
-    private static final int TOLD = 50;
+    private static final int MAX_LATE_SAMPLES = 50;
 
     private final String[] arguments;
     private final PrintStream out = System.out;
@@ -72,12 +72,12 @@ public class ClientProcess {
     private final Queue<Held> watched = new ConcurrentLinkedQueue<>();
 
     /** The last command started for each name. The next command for that name runs after it. */
-    private final Map<String, CompletableFuture<Void>> turns = new ConcurrentHashMap<>();
+    private final Map<String, CompletableFuture<Void>> lastCommands = new ConcurrentHashMap<>();
 
     private final AtomicInteger running = new AtomicInteger();
     private final long lease;
-    private volatile long looked = System.nanoTime();
-    private volatile long stoodStill = looked - TimeUnit.DAYS.toNanos(1);
+    private volatile long lastSample = System.nanoTime();
+    private volatile long lastPause = lastSample - TimeUnit.DAYS.toNanos(1);
     private @Nullable FileChannel file;
     private @Nullable LockClient client;
     private @Nullable ProtectedResource resource;
@@ -95,7 +95,7 @@ public class ClientProcess {
         long late;
 
         long lateBy;
-        int lateLooks;
+        int lateSamples;
         final AtomicInteger renewals = new AtomicInteger();
 
         /** The number of renewals at the last sample. */
@@ -159,7 +159,7 @@ public class ClientProcess {
             file = opened;
             Threads.start("looks", this::watch);
             // The parent checks this reading against its own clock.
-            answer("ready " + System.nanoTime());
+            respond("ready " + System.nanoTime());
             for (String line = in.readLine(); line != null; line = in.readLine()) {
                 begin(line.split(" ", -1));
             }
@@ -192,7 +192,7 @@ public class ClientProcess {
                 return LockClient.builder(uri, options).listener(this::onEvent).build();
             } catch (LockStoreException e) {
                 if (System.nanoTime() > until) {
-                    answer("unavailable " + base64(e.store()) + " " + base64(String.valueOf(e.getMessage())));
+                    respond("unavailable " + base64(e.store()) + " " + base64(String.valueOf(e.getMessage())));
                     throw e;
                 }
                 TimeUnit.MILLISECONDS.sleep(50);
@@ -204,7 +204,7 @@ public class ClientProcess {
         return Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8));
     }
 
-    private synchronized void answer(String line) {
+    private synchronized void respond(String line) {
         out.println(line);
         out.flush();
     }
@@ -222,12 +222,12 @@ public class ClientProcess {
             case "finish" ->
                 pool.execute(() -> {
                     finish();
-                    answer("ok " + number + " ");
+                    respond("ok " + number + " ");
                 });
-            case "release" -> inTurn(number, words[2], this::release);
-            case "read" -> inTurn(number, words[2], this::read);
-            case "write" -> inTurn(number, words[2], this::write);
-            case "detach" -> inTurn(number, words[2], this::detach);
+            case "release" -> inOrder(number, words[2], this::release);
+            case "read" -> inOrder(number, words[2], this::read);
+            case "write" -> inOrder(number, words[2], this::write);
+            case "detach" -> inOrder(number, words[2], this::detach);
             default -> throw new IllegalArgumentException("unknown command: " + words[1]);
         }
     }
@@ -241,9 +241,9 @@ public class ClientProcess {
         String of(Held held) throws Exception;
     }
 
-    private void inTurn(String number, String name, Use use) {
+    private void inOrder(String number, String name, Use use) {
         running.incrementAndGet();
-        turns.compute(
+        lastCommands.compute(
                 name,
                 (n, before) -> (before == null ? CompletableFuture.<Void>completedFuture(null) : before)
                         .thenRunAsync(
@@ -260,11 +260,11 @@ public class ClientProcess {
             what = task.run();
         } catch (Throwable e) {
             e.printStackTrace();
-            note("failed", 0, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log("failed", 0, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
         } finally {
             running.decrementAndGet();
         }
-        answer("ok " + number + " " + what);
+        respond("ok " + number + " " + what);
     }
 
     private LockClient locks() {
@@ -298,26 +298,26 @@ public class ClientProcess {
      */
     private @Nullable Held acquire(
             int attempt, String name, Duration patience, AtomicReference<@Nullable Exception> unanswered) {
-        long asked = System.nanoTime();
-        note("acquire", attempt, asked, name);
+        long requested = System.nanoTime();
+        log("acquire", attempt, requested, name);
         Optional<Lease> lease;
         try {
             lease = locks().lock(name).tryAcquire(patience);
             unanswered.set(null);
         } catch (LockStoreException | InterruptedException e) {
             unanswered.set(e);
-            note("unknown", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log("unknown", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
             return null;
         } catch (RuntimeException e) {
             unanswered.set(e);
-            note("failed", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log("failed", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
             return null;
         }
         if (lease.isEmpty()) {
             long now = System.nanoTime();
             // A paused process also gets an empty result if the lock was granted but the lease has since expired.
-            boolean stood = stoodStill - asked >= 0 || now - looked > this.lease / 4;
-            note(stood ? "unknown" : "refused", attempt, now, "");
+            boolean wasPaused = lastPause - requested >= 0 || now - lastSample > this.lease / 4;
+            log(wasPaused ? "unknown" : "refused", attempt, now, "");
             return null;
         }
         return granted(attempt, lease.get(), "granted");
@@ -331,7 +331,7 @@ public class ClientProcess {
         held.end = before + remaining;
         held.latestEnd = after + remaining;
         held.seen = before;
-        note(what, attempt, after, lease.token() + " " + held.end);
+        log(what, attempt, after, lease.token() + " " + held.end);
         watched.add(held);
         read(held);
         latest.put(lease.name(), held);
@@ -347,7 +347,7 @@ public class ClientProcess {
         boolean answered = false;
         AtomicReference<@Nullable Exception> unanswered = new AtomicReference<>();
         while (true) {
-            long left = begun + (answered ? wait : PATIENT * wait) - System.nanoTime();
+            long left = begun + (answered ? wait : NO_RESPONSE_FACTOR * wait) - System.nanoTime();
             if (left <= 0) {
                 Exception last = unanswered.get();
                 return last == null ? "no" : last.toString().replaceAll("\\s", " ");
@@ -366,33 +366,33 @@ public class ClientProcess {
     private String adopt(String[] words) {
         int attempt = Integer.parseInt(words[2]);
         String name = words[3];
-        note("adopt", attempt, System.nanoTime(), name + " " + words[4]);
+        log("adopt", attempt, System.nanoTime(), name + " " + words[4]);
         try {
             Optional<Lease> lease = locks().lock(name).adopt(words[5]);
             if (lease.isPresent()) {
                 granted(attempt, lease.get(), "adopted");
             } else {
-                note("unheired", attempt, System.nanoTime(), "");
+                log("unheired", attempt, System.nanoTime(), "");
             }
         } catch (LockStoreException e) {
-            note("unadopted", attempt, System.nanoTime(), "");
+            log("unadopted", attempt, System.nanoTime(), "");
         }
         return "";
     }
 
     private String read(Held held) {
         int attempt = held.attempt;
-        note("read", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
+        log("read", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
         try {
             OptionalLong value = resource().read(held.lease.name(), held.lease.token());
-            note(
+            log(
                     value.isPresent() ? "seen" : "stale",
                     attempt,
                     System.nanoTime(),
                     value.isPresent() ? String.valueOf(value.getAsLong()) : "");
             held.base = value.isPresent() ? Long.valueOf(value.getAsLong()) : held.base;
         } catch (Exception e) {
-            note("unread", attempt, System.nanoTime(), "");
+            log("unread", attempt, System.nanoTime(), "");
         }
         return "";
     }
@@ -405,13 +405,13 @@ public class ClientProcess {
         int attempt = held.attempt;
         // The value is unique across all writes.
         long value = attempt * 1_000L + ++held.writes;
-        note("write", attempt, System.nanoTime(), held.lease.token() + " " + base + " " + value);
+        log("write", attempt, System.nanoTime(), held.lease.token() + " " + base + " " + value);
         try {
             boolean accepted = resource().write(held.lease.name(), held.lease.token(), value);
-            note(accepted ? "written" : "rejected", attempt, System.nanoTime(), "");
+            log(accepted ? "written" : "rejected", attempt, System.nanoTime(), "");
             held.base = accepted ? Long.valueOf(value) : base;
         } catch (Exception e) {
-            note("unwritten", attempt, System.nanoTime(), "");
+            log("unwritten", attempt, System.nanoTime(), "");
             // The resource's current value is unknown.
             held.base = null;
         }
@@ -423,16 +423,16 @@ public class ClientProcess {
         int attempt = held.attempt;
         synchronized (held) {
             held.ended = true;
-            note("release", attempt, System.nanoTime(), "");
+            log("release", attempt, System.nanoTime(), "");
         }
         latest.remove(held.lease.name(), held);
         try {
             boolean live = held.lease.release();
             long now = System.nanoTime();
             // After the deadline, a result of false comes from the client and not from the store.
-            note(live ? "released" : now < held.end && !held.over ? "gone" : "unreleased", attempt, now, "");
+            log(live ? "released" : now < held.end && !held.over ? "gone" : "unreleased", attempt, now, "");
         } catch (LockStoreException e) {
-            note("unreleased", attempt, System.nanoTime(), "");
+            log("unreleased", attempt, System.nanoTime(), "");
         }
         return "";
     }
@@ -441,15 +441,15 @@ public class ClientProcess {
         int attempt = held.attempt;
         synchronized (held) {
             held.ended = true;
-            note("detach", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
+            log("detach", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
         }
         try {
             String ticket = held.lease.detach();
-            note("detached", attempt, System.nanoTime(), "");
+            log("detached", attempt, System.nanoTime(), "");
             latest.remove(held.lease.name(), held);
             return attempt + " " + ticket;
         } catch (LockStoreException | LeaseLostException | IllegalStateException e) {
-            note("undetached", attempt, System.nanoTime(), "");
+            log("undetached", attempt, System.nanoTime(), "");
             return "";
         }
     }
@@ -460,9 +460,9 @@ public class ClientProcess {
             int before = running.get();
             latest.forEach((name, held) -> {
                 CompletableFuture<Void> released = new CompletableFuture<>();
-                turns.compute(
+                lastCommands.compute(
                         name,
-                        (n, turn) -> (turn == null ? CompletableFuture.<Void>completedFuture(null) : turn)
+                        (n, previous) -> (previous == null ? CompletableFuture.<Void>completedFuture(null) : previous)
                                 .thenRunAsync(
                                         () -> {
                                             if (latest.get(name) == held) {
@@ -476,7 +476,7 @@ public class ClientProcess {
             boolean doubtful = watched.stream().anyMatch(held -> held.late != 0);
             if (before == 0 && running.get() == 0 && latest.isEmpty() && !doubtful) {
                 watched.clear();
-                turns.clear();
+                lastCommands.clear();
                 return;
             }
             pause();
@@ -485,7 +485,7 @@ public class ClientProcess {
 
     private static void pause() {
         try {
-            TimeUnit.MILLISECONDS.sleep(LOOK);
+            TimeUnit.MILLISECONDS.sleep(SAMPLE_MILLIS);
         } catch (InterruptedException e) {
             throw new IllegalStateException("unexpected interrupt", e);
         }
@@ -503,7 +503,7 @@ public class ClientProcess {
                 if (event.kind() == LockEvent.Kind.RENEWED) {
                     held.renewals.incrementAndGet();
                 } else {
-                    note("uncertain", held.attempt, System.nanoTime(), "");
+                    log("uncertain", held.attempt, System.nanoTime(), "");
                 }
             }
         }
@@ -512,10 +512,10 @@ public class ClientProcess {
     private void watch() {
         while (true) {
             long now = System.nanoTime();
-            if (now - looked > lease / 4) {
-                stoodStill = now;
+            if (now - lastSample > lease / 4) {
+                lastPause = now;
             }
-            looked = now;
+            lastSample = now;
             watched.forEach(this::watch);
             pause();
         }
@@ -532,32 +532,28 @@ public class ClientProcess {
                 return;
             }
             long before = System.nanoTime();
-            boolean yes = isHeld(held.lease);
+            boolean reportedHeld = isHeld(held.lease);
             long remaining = held.lease.remaining().toNanos();
             long after = System.nanoTime();
-            if (!yes) {
+            if (!reportedHeld) {
                 if (!held.over) {
                     held.over = true;
-                    note(
-                            "over",
-                            held.attempt,
-                            before,
-                            held.seen + (before >= held.latestEnd ? " deadline" : " before"));
+                    log("over", held.attempt, before, held.seen + (before >= held.latestEnd ? " deadline" : " before"));
                 }
                 return;
             }
             if (held.over && held.latestEnd != Long.MAX_VALUE) {
                 held.latestEnd = Long.MAX_VALUE;
-                note("again", held.attempt, before, "");
+                log("again", held.attempt, before, "");
             } else if (before >= held.latestEnd && renewals == held.seenRenewals) {
                 // This is a violation unless a renewal arrived in time, which the listener may report a little later.
                 held.late = before;
                 held.lateBy = before - held.latestEnd;
-                held.lateLooks = 0;
+                held.lateSamples = 0;
             }
             if (remaining > 0 && before + remaining > held.end + 1_000_000) {
                 held.end = before + remaining;
-                note("held", held.attempt, after, held.seen + " " + held.lease.token() + " " + held.end);
+                log("held", held.attempt, after, held.seen + " " + held.lease.token() + " " + held.end);
                 held.latestEnd = Math.max(held.latestEnd, after + remaining);
             }
             if (held.late == 0) {
@@ -572,15 +568,15 @@ public class ClientProcess {
         if (renewals != held.seenRenewals) {
             held.late = 0;
             held.seenRenewals = renewals;
-        } else if (++held.lateLooks > TOLD) {
-            note("late", held.attempt, held.late, String.valueOf(held.lateBy));
+        } else if (++held.lateSamples > MAX_LATE_SAMPLES) {
+            log("late", held.attempt, held.late, String.valueOf(held.lateBy));
             held.late = 0;
             held.over = true;
             held.latestEnd = Long.MAX_VALUE;
         }
     }
 
-    private synchronized void note(String what, int attempt, long at, String more) {
+    private synchronized void log(String what, int attempt, long at, String more) {
         String line = what + " " + attempt + " " + at + " " + more + "\n";
         FileChannel channel = file;
         try {

@@ -17,7 +17,7 @@ final class ProcessClient {
     private final Path file;
     private final Path errors;
     private final OutputStream in;
-    private final Map<Integer, CompletableFuture<String>> asked = new ConcurrentHashMap<>();
+    private final Map<Integer, CompletableFuture<String>> requested = new ConcurrentHashMap<>();
     private final AtomicInteger numbers = new AtomicInteger();
     private volatile boolean stopped;
 
@@ -28,10 +28,10 @@ final class ProcessClient {
         this.in = process.getOutputStream();
     }
 
-    CompletableFuture<String> ask(String what) throws IOException {
+    CompletableFuture<String> sendCommand(String what) throws IOException {
         int number = numbers.incrementAndGet();
-        CompletableFuture<String> answer = new CompletableFuture<>();
-        asked.put(number, answer);
+        CompletableFuture<String> response = new CompletableFuture<>();
+        requested.put(number, response);
         synchronized (in) {
             try {
                 in.write((number + " " + what + "\n").getBytes(StandardCharsets.UTF_8));
@@ -40,24 +40,24 @@ final class ProcessClient {
                 throw new IOException("a client process exited unexpectedly: " + Files.readString(errors), e);
             }
         }
-        return answer;
+        return response;
     }
 
-    void answers(BufferedReader out) {
+    void readResponses(BufferedReader out) {
         try {
             for (String line = out.readLine(); line != null; line = out.readLine()) {
                 if (line.startsWith("ok ")) {
                     String[] words = line.split(" ", 3);
-                    CompletableFuture<String> answer = asked.remove(Integer.parseInt(words[1]));
-                    if (answer != null) {
-                        answer.complete(words[2]);
+                    CompletableFuture<String> response = requested.remove(Integer.parseInt(words[1]));
+                    if (response != null) {
+                        response.complete(words[2]);
                     }
                 }
             }
         } catch (IOException e) {
             // The process was killed.
         }
-        asked.values().forEach(answer -> answer.complete(""));
+        requested.values().forEach(response -> response.complete(""));
     }
 
     void signal(String signal) {

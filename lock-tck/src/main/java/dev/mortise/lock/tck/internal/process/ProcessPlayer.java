@@ -44,7 +44,7 @@ final class ProcessPlayer {
     private final List<Part> parts = new ArrayList<>();
     private final Map<ProcessClient, Span> killed = new HashMap<>();
     private final Map<ProcessClient, List<Span>> stops = new HashMap<>();
-    private final Set<Integer> asked = new HashSet<>();
+    private final Set<Integer> requested = new HashSet<>();
     private CompletableFuture<Void> faults = CompletableFuture.completedFuture(null);
     private boolean faulty;
     private boolean slow;
@@ -104,7 +104,7 @@ final class ProcessPlayer {
         String name = prefix + (char) ('a' + step.name());
         switch (step.kind()) {
             case ACQUIRE -> {
-                asked.add(step.name());
+                requested.add(step.name());
                 begin(client, "acquire " + processes.reserveAttempts(1) + " " + name + " " + part(step.amount()));
             }
             case RELEASE -> begin(client, "release " + name);
@@ -125,15 +125,15 @@ final class ProcessPlayer {
     /** Sends a command, and waits at most a tenth of the lease for it to finish. */
     private void begin(int client, String what) throws IOException, InterruptedException {
         ProcessClient member = processes.member(client);
-        CompletableFuture<String> answer = member.ask(what);
+        CompletableFuture<String> response = member.sendCommand(what);
         if (!member.isStopped()) {
-            answer(answer, lease.toNanos() / 10);
+            response(response, lease.toNanos() / 10);
         }
     }
 
-    private @Nullable String answer(CompletableFuture<String> asked, long nanos) throws InterruptedException {
+    private @Nullable String response(CompletableFuture<String> requested, long nanos) throws InterruptedException {
         try {
-            return asked.get(nanos, TimeUnit.NANOSECONDS);
+            return requested.get(nanos, TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
             return null;
         } catch (ExecutionException e) {
@@ -151,9 +151,9 @@ final class ProcessPlayer {
             if (member.isStopped()) {
                 continue;
             }
-            String answer = answer(member.ask("detach " + name), lease.toNanos());
-            if (answer != null && !answer.isEmpty()) {
-                String[] words = answer.split(" ", 2);
+            String response = response(member.sendCommand("detach " + name), lease.toNanos());
+            if (response != null && !response.isEmpty()) {
+                String[] words = response.split(" ", 2);
                 begin(heir, "adopt " + processes.reserveAttempts(1) + " " + name + " " + words[0] + " " + words[1]);
                 return;
             }
@@ -304,12 +304,12 @@ final class ProcessPlayer {
         }
         List<CompletableFuture<String>> ends = new ArrayList<>();
         for (int i = 0; i < Scenario.CLIENTS; i++) {
-            ends.add(processes.member(i).ask("finish"));
+            ends.add(processes.member(i).sendCommand("finish"));
         }
         long limit = patience + 2 * callTimeout + longest.toNanos();
         long until = System.nanoTime() + limit;
         for (int i = 0; i < Scenario.CLIENTS; i++) {
-            if (answer(ends.get(i), Math.max(1, until - System.nanoTime())) == null) {
+            if (response(ends.get(i), Math.max(1, until - System.nanoTime())) == null) {
                 history.broken(
                         new Finding(
                                 faulty ? Rule.R6_5 : Rule.R4_2,
@@ -321,29 +321,29 @@ final class ProcessPlayer {
         Map<Integer, CompletableFuture<String>> last = new LinkedHashMap<>();
         long wait = guarantees.freedWithin(lease).toNanos() + longest.toNanos();
         int client = 0;
-        for (int name : asked) {
+        for (int name : requested) {
             int attempt = processes.reserveAttempts(LAST_ATTEMPTS);
             last.put(
                     name,
                     processes
                             .member(client++ % Scenario.CLIENTS)
-                            .ask("last " + attempt + " " + prefix + (char) ('a' + name) + " " + wait));
+                            .sendCommand("last " + attempt + " " + prefix + (char) ('a' + name) + " " + wait));
         }
         for (Map.Entry<Integer, CompletableFuture<String>> each : last.entrySet()) {
             Rule rule = faulty ? Rule.R6_4 : Rule.R4_3;
             history.tried(rule);
-            String answer = answer(each.getValue(), ClientProcess.PATIENT * wait + longest.toNanos());
-            if (answer == null || !answer.equals("granted")) {
+            String response = response(each.getValue(), ClientProcess.NO_RESPONSE_FACTOR * wait + longest.toNanos());
+            if (response == null || !response.equals("granted")) {
                 history.broken(new Finding(
                         rule,
                         "lock " + (char) ('a' + each.getKey()) + " was not granted within " + ClientLog.ms(wait)
                                 + ", although the store was healthy and the lock had no holder"
-                                + (answer == null ? "" : "; last result: " + answer)));
+                                + (response == null ? "" : "; last result: " + response)));
             }
         }
         // Release the final leases.
         for (int i = 0; i < Scenario.CLIENTS; i++) {
-            if (answer(processes.member(i).ask("finish"), limit) == null) {
+            if (response(processes.member(i).sendCommand("finish"), limit) == null) {
                 kill(i);
             }
         }

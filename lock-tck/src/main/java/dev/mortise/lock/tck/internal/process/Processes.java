@@ -131,8 +131,8 @@ public final class Processes implements AutoCloseable {
         CompletableFuture<ProcessClient> ready = new CompletableFuture<>();
         inBackground(() -> {
             try {
-                ClassArchive.ONE.make(this::makeArchive);
-                ready.complete(start(ClassArchive.ONE.clientOptions()));
+                ClassArchive.INSTANCE.make(this::makeArchive);
+                ready.complete(start(ClassArchive.INSTANCE.clientOptions()));
             } catch (Throwable e) {
                 ready.completeExceptionally(e);
             }
@@ -145,7 +145,7 @@ public final class Processes implements AutoCloseable {
         CompletableFuture<Void> done = new CompletableFuture<>();
         archiving = done;
         inBackground(() -> {
-            ClassArchive.ONE.make(this::makeArchive);
+            ClassArchive.INSTANCE.make(this::makeArchive);
             done.complete(null);
         });
     }
@@ -240,16 +240,16 @@ public final class Processes implements AutoCloseable {
         }
         BufferedReader out =
                 new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
-        StringBuilder said = new StringBuilder();
+        StringBuilder output = new StringBuilder();
         String line = out.readLine();
         while (line != null && !line.startsWith("ready ") && !line.startsWith("unavailable ")) {
             // The JVM printed this despite the options above.
-            said.append(line).append('\n');
+            output.append(line).append('\n');
             line = out.readLine();
         }
         if (line == null) {
             throw new IOException(
-                    "a client process exited at startup " + ended(process) + ": " + said + Files.readString(errors));
+                    "a client process exited at startup " + ended(process) + ": " + output + Files.readString(errors));
         }
         if (line.startsWith("unavailable ")) {
             process.destroyForcibly();
@@ -261,12 +261,12 @@ public final class Processes implements AutoCloseable {
                     false,
                     null);
         }
-        long itsClock = Long.parseLong(line.substring("ready ".length()));
-        if (itsClock < before || itsClock > System.nanoTime()) {
+        long clockReading = Long.parseLong(line.substring("ready ".length()));
+        if (clockReading < before || clockReading > System.nanoTime()) {
             process.destroyForcibly();
             throw new NoCommonClock();
         }
-        Threads.start("lock-tck-answers", () -> member.answers(out));
+        Threads.start("lock-tck-answers", () -> member.readResponses(out));
         return member;
     }
 

@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
 public final class Schedules implements AutoCloseable {
 
     /** The number of schedules that justifies starting the processes of one more lane. */
-    private static final int WORTH = 10;
+    private static final int SCHEDULES_PER_LANE = 10;
 
     private final Store store;
     private final Guarantees guarantees;
@@ -45,7 +45,7 @@ public final class Schedules implements AutoCloseable {
     private final LagMeter lag = new LagMeter();
 
     /** Receives the result of each schedule, on any thread. */
-    public interface Player {
+    public interface ResultListener {
         void played(Scenario scenario, History history, Verdict verdict);
     }
 
@@ -113,7 +113,7 @@ public final class Schedules implements AutoCloseable {
      *
      * @param until the {@code System.nanoTime()} reading after which no schedule starts
      */
-    public void play(List<Scenario> all, long until, Player player) throws IOException, InterruptedException {
+    public void play(List<Scenario> all, long until, ResultListener player) throws IOException, InterruptedException {
         List<Scenario> left = new ArrayList<>(all);
         List<Scenario> alone = all.stream()
                 .filter(s -> hasFaults(s) || s.steps().stream().anyMatch(step -> step.kind() == Step.Kind.SLOW))
@@ -121,7 +121,7 @@ public final class Schedules implements AutoCloseable {
         left.removeAll(alone);
         List<Exception> thrown = new ArrayList<>();
         List<Thread> threads = new ArrayList<>();
-        int some = Math.min(lanes.size(), 1 + left.size() / WORTH);
+        int some = Math.min(lanes.size(), 1 + left.size() / SCHEDULES_PER_LANE);
         for (Processes lane : lanes.subList(0, some)) {
             Thread thread = Threads.start("lock-tck-processes", () -> {
                 try {
@@ -161,7 +161,8 @@ public final class Schedules implements AutoCloseable {
         }
     }
 
-    private void play(Processes lane, Scenario scenario, Player player) throws IOException, InterruptedException {
+    private void play(Processes lane, Scenario scenario, ResultListener player)
+            throws IOException, InterruptedException {
         History history = new ProcessPlayer(store, guarantees, lane, scenario).play();
         player.played(scenario, history, judge(scenario, history));
     }
@@ -197,9 +198,9 @@ public final class Schedules implements AutoCloseable {
             }
         }
         all.tries().forEach((rule, many) -> {
-            Rule told = FaultTable.inSchedule(rule, events, guarantees);
-            if (told != null) {
-                tries.merge(told, many, Integer::sum);
+            Rule reported = FaultTable.inSchedule(rule, events, guarantees);
+            if (reported != null) {
+                tries.merge(reported, many, Integer::sum);
             }
         });
         return new Verdict(findings, tries);

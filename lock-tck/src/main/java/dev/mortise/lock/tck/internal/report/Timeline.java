@@ -30,7 +30,7 @@ final class Timeline {
     private static final int TOP = 8;
 
     /** With more events than this, renewals and refusals get no labels, which would hide the holders. */
-    private static final int MANY = 60;
+    private static final int MAX_LABELLED_EVENTS = 60;
 
     private final List<Event> events;
     private final String id;
@@ -254,14 +254,16 @@ final class Timeline {
     // Labels
 
     private String label(Event e) {
-        if (events.size() > MANY && (e.op() == Op.RENEW || e.outcome() == Outcome.REFUSED) && e.client() >= 0) {
+        if (events.size() > MAX_LABELLED_EVENTS
+                && (e.op() == Op.RENEW || e.outcome() == Outcome.REFUSED)
+                && e.client() >= 0) {
             return "";
         }
         String number = e.attempt() >= 0 && e.op() != Op.READ && e.op() != Op.WRITE ? " #" + e.attempt() : "";
         return words(e)
                 + (manyNames && e.op() != Op.FAULT && !e.name().isEmpty() ? " " + letter(e) : "")
                 + number
-                + mark(e);
+                + outcomeSuffix(e);
     }
 
     private static String letter(Event e) {
@@ -273,7 +275,7 @@ final class Timeline {
         return word.toLowerCase(Locale.ROOT).replace('_', ' ').replace('-', ' ');
     }
 
-    private static String mark(Event e) {
+    private static String outcomeSuffix(Event e) {
         return switch (e.outcome()) {
             case DONE -> "";
             case REFUSED -> ": no";
@@ -322,10 +324,10 @@ final class Timeline {
         for (Event e : bands) {
             right = Math.max(right, x(e.invoked()) + width(label(e)) + 8);
         }
-        StringBuilder who = new StringBuilder();
-        who.append(svg("who", 72, height, "aria-hidden=\"true\""));
-        rows.forEach((client, row) -> who.append(text(4, row.callTop() + CALL, "name", row(client))));
-        who.append(text(4, bottom + TEXT, "quiet", "ms")).append("</svg>");
+        StringBuilder rowNames = new StringBuilder();
+        rowNames.append(svg("who", 72, height, "aria-hidden=\"true\""));
+        rows.forEach((client, row) -> rowNames.append(text(4, row.callTop() + CALL, "name", row(client))));
+        rowNames.append(text(4, bottom + TEXT, "quiet", "ms")).append("</svg>");
 
         out.append(svg("what", right, height, "role=\"img\" aria-labelledby=\"" + id + "-title " + id + "-desc\""));
         out.append("<title id=\"")
@@ -347,7 +349,7 @@ final class Timeline {
         rows.values().forEach(this::row);
         axis(bottom, right);
         out.append("</svg>");
-        return who.append(out).toString();
+        return rowNames.append(out).toString();
     }
 
     private static String row(int client) {
@@ -483,23 +485,24 @@ final class Timeline {
 
     /** Describes the drawing for screen readers. */
     private String description() {
-        List<String> said = new ArrayList<>();
+        List<String> sentences = new ArrayList<>();
         for (Event e : bands) {
-            said.add(words(e) + " from " + ms(e.invoked()) + " to " + ms(returned(e)) + " ms.");
+            sentences.add(words(e) + " from " + ms(e.invoked()) + " to " + ms(returned(e)) + " ms.");
         }
         for (Hold hold : holds.values()) {
             if (hold.end > hold.from()) {
-                said.add("Client " + hold.grant.client() + " holds " + letter(hold.grant) + " with token "
+                sentences.add("Client " + hold.grant.client() + " holds " + letter(hold.grant) + " with token "
                         + hold.grant.token() + " from " + ms(hold.from()) + " to " + ms(hold.end) + " ms ("
                         + hold.ending + ").");
             }
         }
         for (Event e : events) {
             if (e.op() == Op.LOST || e.op() == Op.EVICT || e.op() == Op.STOP || e.op() == Op.KILL) {
-                said.add((e.client() < 0 ? "" : "Client " + e.client() + ": ") + words(e)
+                sentences.add((e.client() < 0 ? "" : "Client " + e.client() + ": ") + words(e)
                         + (e.name().isEmpty() ? "" : " " + letter(e)) + " at " + ms(e.invoked()) + " ms.");
             }
         }
-        return String.join(" ", said.size() > MANY ? said.subList(0, MANY) : said);
+        return String.join(
+                " ", sentences.size() > MAX_LABELLED_EVENTS ? sentences.subList(0, MAX_LABELLED_EVENTS) : sentences);
     }
 }

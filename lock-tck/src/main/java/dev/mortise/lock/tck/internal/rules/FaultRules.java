@@ -131,7 +131,7 @@ public final class FaultRules {
         });
         Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
         possible.forEach(fault -> events.add(fault.event()));
-        declarations(events);
+        checkDeclaration(events);
         play(null);
         for (Fault fault : possible) {
             play(fault);
@@ -150,17 +150,17 @@ public final class FaultRules {
             if (seldom && !isShown(event)) {
                 notTested.put(event, "injected, but its occasional damage was not observed");
             } else {
-                unsafe(event, faults);
+                checkUndeclared(event, faults);
             }
         }
     }
 
     // Rules 6.1 and 6.6: the declaration
 
-    private void declarations(Set<StoreEvent> events) {
+    private void checkDeclaration(Set<StoreEvent> events) {
         for (StoreEvent event : notTested.keySet()) {
             if (events.contains(event)) {
-                missing(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
+                reportUntestable(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
             }
         }
         tries.merge(Rule.R6_1, CAUSED_BY_THE_KIT.size(), Integer::sum);
@@ -169,7 +169,7 @@ public final class FaultRules {
             if (!events.contains(event) && !notTested.containsKey(event)) {
                 List<Fault> own = new ArrayList<>(EnumSet.allOf(Fault.class));
                 own.removeIf(fault -> fault.event() != event);
-                missing(event + " is declared, but this test setup cannot inject any of its faults: "
+                reportUntestable(event + " is declared, but this test setup cannot inject any of its faults: "
                         + (store.faults().isEmpty()
                                 ? "Store.faults() is empty"
                                 : "Faults.possible() has none of " + own)
@@ -179,7 +179,7 @@ public final class FaultRules {
         }
     }
 
-    private void missing(String what) {
+    private void reportUntestable(String what) {
         found.putIfAbsent(Rule.R6_1, new Found("the declaration", new Finding(Rule.R6_1, what), new History()));
     }
 
@@ -195,7 +195,7 @@ public final class FaultRules {
         return exclusion && tokens;
     }
 
-    private void unsafe(StoreEvent event, List<Fault> faults) {
+    private void checkUndeclared(StoreEvent event, List<Fault> faults) {
         boolean exclusion = guarantees.exclusionSurvives().contains(event);
         boolean tokens = guarantees.tokensSurvive().contains(event);
         if (exclusion && tokens) {
@@ -240,7 +240,7 @@ public final class FaultRules {
         for (Finding finding : history.seen()) {
             // Omit the events of unrelated locks, which would hide the violation.
             String about = finding.name();
-            take(
+            addFinding(
                     name,
                     finding,
                     part(
@@ -265,7 +265,7 @@ public final class FaultRules {
                 if (rule != null) {
                     boolean late =
                             rule == Rule.R6_4 && fault == Fault.REQUESTS_LATE && lock.matches(".*-" + UNDONE + "\\d");
-                    take(name, new Finding(late ? Rule.R7_10 : rule, finding.what()), part);
+                    addFinding(name, new Finding(late ? Rule.R7_10 : rule, finding.what()), part);
                 }
             }
             if (fault != null) {
@@ -300,7 +300,7 @@ public final class FaultRules {
             tries.merge(Rule.R9_6, marks.tries(), Integer::sum);
             if (seen != null) {
                 String name = FaultRun.name(fault);
-                take(name, new Finding(Rule.R9_6, name + ": " + seen), new History());
+                addFinding(name, new Finding(Rule.R9_6, name + ": " + seen), new History());
             }
             return history;
         }
@@ -316,7 +316,7 @@ public final class FaultRules {
         }
     }
 
-    private void take(String origin, Finding finding, History history) {
+    private void addFinding(String origin, Finding finding, History history) {
         found.putIfAbsent(finding.rule(), new Found(origin, finding, history));
     }
 

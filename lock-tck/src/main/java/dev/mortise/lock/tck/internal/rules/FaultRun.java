@@ -233,16 +233,16 @@ public final class FaultRun {
          * none.
          */
         private void awaitNewcomer() throws InterruptedException {
-            Thread coming = newcomerThread;
-            if (coming == null) {
+            Thread connecting = newcomerThread;
+            if (connecting == null) {
                 return;
             }
-            coming.join(delays.longest().toMillis());
+            connecting.join(delays.longest().toMillis());
             synchronized (this) {
                 tooLate = true;
             }
             if (newcomer != null) {
-                threads.awaitEnd(List.of(coming), "after the fault had ended");
+                threads.awaitEnd(List.of(connecting), "after the fault had ended");
             }
         }
 
@@ -321,10 +321,12 @@ public final class FaultRun {
             if (!isClockStep()) {
                 names.addAll(List.of(ABANDONED_BEFORE, ABANDONED_DURING, CRASHED));
             }
-            Recorder.Client came = newcomer;
+            Recorder.Client connectedDuringFault = newcomer;
             for (String name : names) {
                 boolean all = name.equals(HELD) || name.equals(WARM_UP);
-                for (Recorder.Client client : all ? List.of(after, one, came == null ? two : came) : List.of(after)) {
+                for (Recorder.Client client : all
+                        ? List.of(after, one, connectedDuringFault == null ? two : connectedDuringFault)
+                        : List.of(after)) {
                     ClaimAttempt made = untilGranted(client, name);
                     if (made.grant == null) {
                         return; // One failure is enough, and each takes long.

@@ -28,7 +28,7 @@ public final class Findings {
     private final Map<Rule, Failure> failures = new EnumMap<>(Rule.class);
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
     private final Set<Rule> printed = EnumSet.noneOf(Rule.class);
-    private final Map<Op, Map<Outcome, Integer>> answers = new EnumMap<>(Op.class);
+    private final Map<Op, Map<Outcome, Integer>> outcomes = new EnumMap<>(Op.class);
     private final Map<Op, String> unanswered = new EnumMap<>(Op.class);
     private final Set<String> processNames = new LinkedHashSet<>();
     private String processes = "not started";
@@ -85,7 +85,7 @@ public final class Findings {
         // Do not count the outcomes of client processes: a paused client or a faulty store may miss its timeouts.
         if (!byProcesses) {
             for (Event e : history.events()) {
-                answers.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
+                outcomes.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
                         .merge(e.outcome(), 1, Integer::sum);
             }
             unanswered.putAll(history.unanswered());
@@ -125,17 +125,17 @@ public final class Findings {
     }
 
     public synchronized boolean holdsUp() {
-        return answers.containsKey(Op.HOLD_UP);
+        return outcomes.containsKey(Op.HOLD_UP);
     }
 
     /** Describes an operation for which more than a fifth of the calls got no response; null if there is none. */
     public synchronized @Nullable String describeMissingResponses() {
-        for (Map.Entry<Op, Map<Outcome, Integer>> each : answers.entrySet()) {
+        for (Map.Entry<Op, Map<Outcome, Integer>> each : outcomes.entrySet()) {
             Map<Outcome, Integer> many = each.getValue();
             int unknown = many.getOrDefault(Outcome.UNKNOWN, 0);
             int all = many.values().stream().mapToInt(n -> n).sum();
-            boolean neverNo = each.getKey() == Op.ACQUIRE && many.getOrDefault(Outcome.REFUSED, 0) == 0;
-            if (unknown >= 8 && (unknown * 5 > all || neverNo)) {
+            boolean neverRefused = each.getKey() == Op.ACQUIRE && many.getOrDefault(Outcome.REFUSED, 0) == 0;
+            if (unknown >= 8 && (unknown * 5 > all || neverRefused)) {
                 return unknown + " of " + all + " calls (" + each.getKey() + ") got no response; last error: "
                         + unanswered.get(each.getKey());
             }

@@ -164,12 +164,12 @@ public final class LostResponseRules {
     private void renewal() throws Exception {
         for (int i = 0; i < TRIES && tries < 2; i++) {
             Grant held = acquire(one, claim("a" + i));
-            Renewal[] answer = {Renewal.of(List.of(), List.of())};
-            Lost lost = dropResponse(() -> answer[0] = one.renew(List.of(held)));
+            Renewal[] response = {Renewal.of(List.of(), List.of())};
+            Lost lost = dropResponse(() -> response[0] = one.renew(List.of(held)));
             require(
-                    answer[0].ended().isEmpty() || overdue(held),
+                    response[0].ended().isEmpty() || overdue(held),
                     "a renewal whose response was lost was reported as ended before the deadline");
-            if (lost.dropped() || answer[0].live().isEmpty()) {
+            if (lost.dropped() || response[0].live().isEmpty()) {
                 tries++;
                 Renewal again = one.renew(List.of(held));
                 require(
@@ -259,22 +259,23 @@ public final class LostResponseRules {
         for (int i = 0; i < TRIES && tries < 3; i++) {
             String name = "a" + i;
             Claim claim = claim(name);
-            Recorder.Client asked = client;
+            Recorder.Client requester = client;
             Lost acquire = resends
-                    ? dropAllResponses(() -> asked.acquire(claim, Duration.ZERO))
-                    : dropResponse(() -> asked.acquire(claim, Duration.ZERO));
+                    ? dropAllResponses(() -> requester.acquire(claim, Duration.ZERO))
+                    : dropResponse(() -> requester.acquire(claim, Duration.ZERO));
             boolean held = true;
             if (acquire.failure() != null) {
                 held = !isFree(name);
                 requireMayHaveTakenEffect(held, acquire.failure(), "an acquire that took the lock");
             }
-            Claim second = held ? claim : acquireAgain(asked, claim);
-            Lost release =
-                    resends ? dropAllResponses(() -> asked.release(second)) : dropResponse(() -> asked.release(second));
+            Claim second = held ? claim : acquireAgain(requester, claim);
+            Lost release = resends
+                    ? dropAllResponses(() -> requester.release(second))
+                    : dropResponse(() -> requester.release(second));
             if (release.failure() != null) {
                 requireMayHaveTakenEffect(isFree(name), release.failure(), "a release that freed the lock");
             }
-            releaseUntilAcknowledged(asked, second);
+            releaseUntilAcknowledged(requester, second);
             // A backend that retries on its own fails only if all responses are lost until it gives up.
             boolean answered = (acquire.dropped() && acquire.failure() == null)
                     || (release.dropped() && release.failure() == null);
@@ -400,15 +401,15 @@ public final class LostResponseRules {
             TimeUnit.NANOSECONDS.sleep(delay.toNanos() * (i + 1) / (TRIES + 2));
             faults.begin(Fault.CONNECTIONS_BROKEN).close();
             faults.heal();
-            Optional<Attempt> answer = answer(call);
+            Optional<Attempt> response = response(call);
             tries++;
-            if (answer.isPresent() && answer.get().grant().isEmpty()) {
+            if (response.isPresent() && response.get().grant().isEmpty()) {
                 throw new AssertionError(
                         "an acquire was refused after its connections broke, although no other owner had requested"
                                 + " the lock: the resent request conflicted with its own first attempt");
             }
-            if (answer.isPresent()) {
-                checkGrantIsKept(claim, answer.get().grant().orElseThrow(), i % 2 == 0);
+            if (response.isPresent()) {
+                checkGrantIsKept(claim, response.get().grant().orElseThrow(), i % 2 == 0);
             } else {
                 releaseUntilAcknowledged(one, claim);
                 long freed = guarantees.freedWithin(lease).toNanos();
@@ -440,13 +441,13 @@ public final class LostResponseRules {
     private void checkGrantIsKept(Claim claim, Grant grant, boolean again) throws Exception {
         String name = claim.name().substring(prefix.length());
         if (again) {
-            answer(start(() -> one.acquire(claim, Duration.ZERO)));
+            response(start(() -> one.acquire(claim, Duration.ZERO)));
         } else {
             while (!overdue(grant)) {
                 Claim other = claim(name, claim.lease());
-                Optional<Attempt> answer = answer(start(() -> two.acquire(other, Duration.ZERO)));
+                Optional<Attempt> response = response(start(() -> two.acquire(other, Duration.ZERO)));
                 releaseUntilAcknowledged(two, other);
-                if (answer.isPresent() && answer.get().grant().isPresent()) {
+                if (response.isPresent() && response.get().grant().isPresent()) {
                     break;
                 }
                 TimeUnit.MILLISECONDS.sleep(5);
@@ -573,17 +574,17 @@ public final class LostResponseRules {
 
     private void untilGranted(String name, long latest, String when) throws Exception {
         while (true) {
-            long asked = System.nanoTime();
+            long requester = System.nanoTime();
             Claim claim = claim(name, delays.shortLease(guarantees, 1));
-            Optional<Attempt> answer = answer(start(() -> three.acquire(claim, Duration.ZERO)));
-            boolean granted = answer.isPresent() && answer.get().grant().isPresent();
-            if (granted || answer.isEmpty()) {
+            Optional<Attempt> response = response(start(() -> three.acquire(claim, Duration.ZERO)));
+            boolean granted = response.isPresent() && response.get().grant().isPresent();
+            if (granted || response.isEmpty()) {
                 releaseUntilAcknowledged(three, claim);
             }
             if (granted) {
                 return;
             }
-            require(answer.isEmpty() || asked - latest <= 0, "the lock is not free " + when);
+            require(response.isEmpty() || requester - latest <= 0, "the lock is not free " + when);
             TimeUnit.MILLISECONDS.sleep(10);
         }
     }
@@ -604,7 +605,7 @@ public final class LostResponseRules {
     }
 
     /** Returns the acquire's result, or empty if it got no response. */
-    private Optional<Attempt> answer(FutureTask<Attempt> call) throws Exception {
+    private Optional<Attempt> response(FutureTask<Attempt> call) throws Exception {
         try {
             return Optional.of(call.get(delays.longest().toNanos(), TimeUnit.NANOSECONDS));
         } catch (TimeoutException e) {

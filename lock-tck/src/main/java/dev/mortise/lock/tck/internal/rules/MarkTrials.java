@@ -113,11 +113,11 @@ final class MarkTrials {
         Trial.inParallel(backends.size(), i -> {
             Claim by = trial.claim(name);
             start.await();
-            OptionalLong answer = backends.get(i).advance(by, from, from + 1);
-            if (answer.isEmpty()) {
+            OptionalLong response = backends.get(i).advance(by, from, from + 1);
+            if (response.isEmpty()) {
                 winners.incrementAndGet();
             } else {
-                refused(answer, from + 1, "an advance that lost a race");
+                refused(response, from + 1, "an advance that lost a race");
             }
         });
         require(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
@@ -136,26 +136,26 @@ final class MarkTrials {
             Claim rival = trial.claim(name);
             for (Claim claim : List.of(by, rival)) {
                 // This read also reconnects, so that the lost response is not that of a handshake.
-                untilAnswered(trial, backend, trial.claim(name), -1, 1);
+                advanceWithRetries(trial, backend, trial.claim(name), -1, 1);
                 BooleanSupplier dropped = faults.loseReply();
-                OptionalLong answer;
+                OptionalLong response;
                 try {
-                    answer = backend.advance(claim, mark, mark + 1);
+                    response = backend.advance(claim, mark, mark + 1);
                 } catch (LockStoreException e) {
                     faults.heal();
                     if (!e.mayHaveTakenEffect() && claim.equals(by)) {
-                        OptionalLong now = untilAnswered(trial, backend, trial.claim(name), -1, 1);
+                        OptionalLong now = advanceWithRetries(trial, backend, trial.claim(name), -1, 1);
                         refused(now, mark, "a read after an advance that failed with mayHaveTakenEffect() false");
                     }
-                    answer = untilAnswered(trial, backend, claim, mark, mark + 1);
+                    response = advanceWithRetries(trial, backend, claim, mark, mark + 1);
                 } finally {
                     faults.heal();
                 }
                 lost += dropped.getAsBoolean() ? 1 : 0;
                 if (claim.equals(by)) {
-                    accepted(answer, "an advance that was retried after a lost response");
+                    accepted(response, "an advance that was retried after a lost response");
                 } else {
-                    refused(answer, mark + 1, "a second owner's advance whose response was lost");
+                    refused(response, mark + 1, "a second owner's advance whose response was lost");
                 }
             }
         }
@@ -201,11 +201,11 @@ final class MarkTrials {
         boolean kept = Trial.await(call, trial.seconds(20), "an interrupted advance");
         require(kept || !before, "advance cleared the thread's interrupt status");
         trial.store().faults().ifPresent(Faults::heal);
-        accepted(untilAnswered(trial, backend, by, from, from + 1), "the retry of an interrupted advance");
+        accepted(advanceWithRetries(trial, backend, by, from, from + 1), "the retry of an interrupted advance");
         refused(read(trial, backend, by.name()), from + 1, "a read after an interrupted advance");
     }
 
-    private static OptionalLong untilAnswered(Trial trial, LockBackend backend, Claim by, long from, long to)
+    private static OptionalLong advanceWithRetries(Trial trial, LockBackend backend, Claim by, long from, long to)
             throws InterruptedException {
         Duration limit = trial.seconds(10);
         long began = System.nanoTime();
@@ -225,14 +225,14 @@ final class MarkTrials {
         return backend.advance(trial.claim(name), -1, 1);
     }
 
-    private static void accepted(OptionalLong answer, String call) {
-        require(answer.isEmpty(), call + " was refused with the mark " + answer.orElse(0));
+    private static void accepted(OptionalLong response, String call) {
+        require(response.isEmpty(), call + " was refused with the mark " + response.orElse(0));
     }
 
-    private static void refused(OptionalLong answer, long mark, String call) {
+    private static void refused(OptionalLong response, long mark, String call) {
         require(
-                answer.equals(OptionalLong.of(mark)),
-                call + " returned " + (answer.isEmpty() ? "empty" : answer.getAsLong()) + " instead of the mark "
+                response.equals(OptionalLong.of(mark)),
+                call + " returned " + (response.isEmpty() ? "empty" : response.getAsLong()) + " instead of the mark "
                         + mark);
     }
 }

@@ -52,12 +52,12 @@ final class RevokeTrials {
         Grant first = Trial.acquire(holder, trial.newName(), trial.shortLease());
         latest.set(first);
         Trial.sleepUntil(first.since() + first.lease().toNanos() / 2);
-        BooleanSupplier counting = () -> !Trial.overdue(latest.get());
-        Duration freeIn = revoke(breaker, first.name(), first.claim().owner(), counting);
+        BooleanSupplier reliesOnLease = () -> !Trial.overdue(latest.get());
+        Duration freeIn = revoke(breaker, first.name(), first.claim().owner(), reliesOnLease);
         if (breakerCloses) {
             breaker.close();
         }
-        Grant later = follow(trial, next, first.name(), freeIn, counting);
+        Grant later = follow(trial, next, first.name(), freeIn, reliesOnLease);
         LockClient again = breakerCloses ? trial.client(trial.connect(), trial.longLease()) : breaker;
         require(again.revoke(first.name(), first.claim().owner()).isEmpty(), "an owner was revoked twice");
         holder.release(first.claim());
@@ -73,20 +73,21 @@ final class RevokeTrials {
         next.release(follow(trial, next, lease.name(), freeIn, lease::isHeld).claim());
     }
 
-    private static Duration revoke(LockClient breaker, String name, String owner, BooleanSupplier counting) {
+    private static Duration revoke(LockClient breaker, String name, String owner, BooleanSupplier reliesOnLease) {
         Optional<Duration> freeIn = breaker.revoke(name, owner);
-        require(freeIn.isPresent() || !counting.getAsBoolean(), "a live claim could not be revoked");
+        require(freeIn.isPresent() || !reliesOnLease.getAsBoolean(), "a live claim could not be revoked");
         return freeIn.orElseThrow(() -> Trial.unconfirmed("a revocation"));
     }
 
     /** Takes the lock as early as the store allows. */
-    private static Grant follow(Trial trial, LockBackend next, String name, Duration freeIn, BooleanSupplier counting)
+    private static Grant follow(
+            Trial trial, LockBackend next, String name, Duration freeIn, BooleanSupplier reliesOnLease)
             throws InterruptedException {
         // Allow twice the time, because the store may quarantine the claim that the breaker left.
         long latest =
                 trial.latestEnd(freeIn.multipliedBy(2)) + trial.seconds(10).toNanos();
         Grant grant = trial.acquireBy(latest, next, name, "a revoked lock did not become free");
-        require(!counting.getAsBoolean(), "a revoked lock was granted before its holder's deadline");
+        require(!reliesOnLease.getAsBoolean(), "a revoked lock was granted before its holder's deadline");
         return grant;
     }
 }

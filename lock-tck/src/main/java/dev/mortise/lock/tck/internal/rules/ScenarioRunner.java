@@ -41,7 +41,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ScenarioRunner implements AutoCloseable {
     /** A store counts as slow to free claims at this multiple of the short lease. */
-    private static final int LONG = 3;
+    private static final int SLOW_EXPIRY_FACTOR = 3;
 
     /** How many generated schedules of client processes run, if time permits. */
     private static final int SCHEDULES = 12;
@@ -115,9 +115,9 @@ public final class ScenarioRunner implements AutoCloseable {
             List<Rule> missing = missing();
             progress.print("the leases were too short for this store or machine to exercise rules "
                     + missing.stream().map(Rule::number).toList());
-            boolean byHolds = missing.stream().allMatch(rule -> rule.scope == Rule.Scope.HOLD_UP);
+            boolean onlyHoldUps = missing.stream().allMatch(rule -> rule.scope == Rule.Scope.HOLD_UP);
             List<Scenario> again = corpus.stream()
-                    .filter(s -> !byHolds || s.steps().stream().anyMatch(step -> step.kind() == Step.Kind.HOLD_UP))
+                    .filter(s -> !onlyHoldUps || s.steps().stream().anyMatch(step -> step.kind() == Step.Kind.HOLD_UP))
                     .toList();
             progress.phase(
                     again.size() + " fixed scenarios again, with leases of " + lease.toMillis() + " ms",
@@ -191,7 +191,7 @@ public final class ScenarioRunner implements AutoCloseable {
             throws Exception {
         if (settings.clock().isVirtual()) {
             for (Scenario each : all) {
-                take(each, lease, run(each, lease, clients.here()));
+                checkAndRecord(each, lease, run(each, lease, clients.here()));
             }
             return;
         }
@@ -221,7 +221,7 @@ public final class ScenarioRunner implements AutoCloseable {
                 for (int at = next.getAndIncrement();
                         at < all.size() && !enough.getAsBoolean();
                         at = next.getAndIncrement()) {
-                    take(all.get(at), lease, run(all.get(at), lease, place));
+                    checkAndRecord(all.get(at), lease, run(all.get(at), lease, place));
                 }
             });
         }
@@ -249,7 +249,7 @@ public final class ScenarioRunner implements AutoCloseable {
         Duration freed = clients.guarantees().freedWithin(settings.delays().shortLease(clients.guarantees(), 1));
         return settings.alone()
                 && !settings.clock().isVirtual()
-                && freed.compareTo(settings.delays().shortLease().multipliedBy(LONG)) >= 0;
+                && freed.compareTo(settings.delays().shortLease().multipliedBy(SLOW_EXPIRY_FACTOR)) >= 0;
     }
 
     private static boolean hasFaults(Scenario scenario) {
@@ -269,7 +269,7 @@ public final class ScenarioRunner implements AutoCloseable {
         return Checker.check(history, freed, g.quarantines());
     }
 
-    private synchronized void take(Scenario scenario, Duration lease, History history) {
+    private synchronized void checkAndRecord(Scenario scenario, Duration lease, History history) {
         findings.addScenario(scenario, lease, history, check(history));
     }
 

@@ -68,11 +68,11 @@ final class SlotTrials {
 
         @Override
         public OptionalLong advance(Claim by, long from, long to) {
-            OptionalLong answer = super.advance(by, from, to);
+            OptionalLong response = super.advance(by, from, to);
             if (from >= 0 && writes.incrementAndGet() % 3 == 0) {
                 throw LockStoreException.transientFailure("the kit", "discarded a response", "retry", true, null);
             }
-            return answer;
+            return response;
         }
     }
 }

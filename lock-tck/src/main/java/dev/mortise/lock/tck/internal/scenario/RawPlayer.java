@@ -249,7 +249,7 @@ public final class RawPlayer {
     private void acquire(int client, String name) {
         ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim(name));
         tries(client, name).add(made);
-        note(made, acquireNow(made, Op.ACQUIRE));
+        recordAcquire(made, acquireNow(made, Op.ACQUIRE));
     }
 
     private Event acquireNow(ClaimAttempt of, Op op) {
@@ -272,7 +272,7 @@ public final class RawPlayer {
         return event;
     }
 
-    private void note(ClaimAttempt of, Event event) {
+    private void recordAcquire(ClaimAttempt of, Event event) {
         if (event.outcome() == Outcome.DONE) {
             granted(of.claim.name()).add(of);
         }
@@ -335,7 +335,7 @@ public final class RawPlayer {
             events.addAll(List.of(got));
         }
         for (int i = 0; i < all.size(); i++) {
-            note(all.get(i), events.get(i));
+            recordAcquire(all.get(i), events.get(i));
         }
     }
 
@@ -559,9 +559,9 @@ public final class RawPlayer {
      * tolerated for that long.
      */
     private void end(HoldUp begun, long until, boolean pastTheEnd) {
-        long forgiven = lag != null && pastTheEnd ? until + lag.during(history) : until;
-        if (clock.now() < forgiven && hold == begun) {
-            clock.at(forgiven, () -> end(begun, until, true));
+        long toleratedUntil = lag != null && pastTheEnd ? until + lag.during(history) : until;
+        if (clock.now() < toleratedUntil && hold == begun) {
+            clock.at(toleratedUntil, () -> end(begun, until, true));
         } else {
             begun.run();
         }

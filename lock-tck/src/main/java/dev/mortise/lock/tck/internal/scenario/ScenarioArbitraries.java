@@ -18,7 +18,7 @@ public final class ScenarioArbitraries {
     static final List<Integer> WAITS = List.of(10, 50, 150, 340, 500, 700, 990, 1200, 2500);
 
     /** The ends of hold-ups: well before a lease expires, or after the store has ended it. */
-    private static final List<Integer> HOLDS = List.of(-400, 150, 150);
+    private static final List<Integer> HOLD_UP_OFFSETS = List.of(-400, 150, 150);
 
     /** Offsets around the holder's deadline and the end of the lease in the store. */
     private static final List<Integer> EDGES = List.of(-400, -20, -13, -9, -4, 1, 4, 12, 40);
@@ -112,7 +112,7 @@ public final class ScenarioArbitraries {
             case WAIT, STOP -> Arbitraries.of(WAITS);
             case EDGE -> Arbitraries.of(EDGES);
             case SLOW -> Arbitraries.of(0, 60, 120);
-            case HOLD_UP -> Arbitraries.of(HOLDS);
+            case HOLD_UP -> Arbitraries.of(HOLD_UP_OFFSETS);
             case RENEW, RELEASE -> Arbitraries.frequency(Tuple.of(3, 0), Tuple.of(1, 1));
             case FATE -> below(10);
             default -> Arbitraries.just(0);

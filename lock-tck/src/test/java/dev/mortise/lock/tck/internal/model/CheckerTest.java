@@ -154,7 +154,7 @@ class CheckerTest {
 
     /** A claim counts as held only from its response until its deadline, so a slow response causes no overlap. */
     @Test
-    void slowAnswerIsNoOverlap() {
+    void slowResponseIsNotAnOverlap() {
         assertThat(broken(grant(0, 0, 0, 900, 1), grant(1, 1, 1_001, 1_005, 2))).isEmpty();
         assertThat(broken(grant(0, 0, 0, 995, 1), grant(1, 1, 990, 1_005, 2))).isEmpty();
     }
@@ -166,7 +166,7 @@ class CheckerTest {
 
     /** A holder stops relying on its claim when it calls release. */
     @Test
-    void releaseUnderWayIsNoHolder() {
+    void holdEndsWhenReleaseStarts() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         event(0, 0, Op.RELEASE, Outcome.DONE, 100, 200),
@@ -175,7 +175,7 @@ class CheckerTest {
     }
 
     @Test
-    void tokensGoBack() {
+    void decreasingTokensAreDetected() {
         assertThat(broken(grant(0, 0, 0, 5, 7), event(0, 0, Op.RELEASE, Outcome.DONE, 10, 15), grant(1, 1, 20, 25, 6)))
                 .containsExactlyInAnyOrder(Rule.R5_2, Rule.R5_3, Rule.R5_5);
     }
@@ -212,7 +212,7 @@ class CheckerTest {
     }
 
     @Test
-    void refusedAfterTheEnd() {
+    void refusalAfterExpiryIsDetected() {
         assertThat(broken(grant(0, 0, 0, 5, 1), event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 1_020, 1_025)))
                 .containsExactly(Rule.R3_1);
         assertThat(broken(grant(0, 0, 0, 5, 1), event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 1_003, 1_025)))
@@ -229,7 +229,7 @@ class CheckerTest {
 
     /** The calls made during a claim decide which rule its early end breaks. */
     @Test
-    void endedByAStranger() {
+    void foreignReleaseExplainsEarlyEnd() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         event(-1, 1, Op.FOREIGN_RELEASE, Outcome.REFUSED, 10, 15),
@@ -238,7 +238,7 @@ class CheckerTest {
     }
 
     @Test
-    void evictedIsNotEarly() {
+    void evictionIsNotAnEarlyEnd() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         Event.of(-1, -1, "n", Op.EVICT, Outcome.DONE, 10 * MS, 11 * MS),
@@ -248,7 +248,7 @@ class CheckerTest {
     }
 
     @Test
-    void revived() {
+    void renewalAfterReleaseIsDetected() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         event(0, 0, Op.RELEASE, Outcome.DONE, 10, 15),
@@ -257,7 +257,7 @@ class CheckerTest {
     }
 
     @Test
-    void replacedAndLive() {
+    void renewalOfReplacedGrantIsDetected() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         grant(1, 1, 1_001, 1_005, 2),
@@ -266,7 +266,7 @@ class CheckerTest {
     }
 
     @Test
-    void sinceFromTheAnswer() {
+    void sinceTakenAtTheResponseIsDetected() {
         assertThat(broken(grant(0, 0, 0, 105, 1).late(100 * MS))).isEmpty();
         assertThat(broken(Event.of(0, 0, "n", Op.ACQUIRE, Outcome.DONE, 0, 105 * MS)
                         .granted(1, 104 * MS, LEASE)
@@ -276,7 +276,7 @@ class CheckerTest {
 
     /** A call that waited in the store is judged at the end of the wait, not at its start. */
     @Test
-    void waitedInTheStore() {
+    void blockedCallIsJudgedWhenItExecutes() {
         Event hold = Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS);
         Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
         Event adopted = Event.of(1, 1, "n", Op.ADOPT, Outcome.DONE, 910 * MS, 1_110 * MS)
@@ -299,7 +299,7 @@ class CheckerTest {
 
     /** A hold-up of another name, or one that ended before the lease did, does not affect the verdict. */
     @Test
-    void waitedForLess() {
+    void unrelatedOrShortHoldUpHasNoEffect() {
         Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
@@ -315,7 +315,7 @@ class CheckerTest {
 
     /** A refusal that returns during a hold-up was not blocked, and is judged like any other. */
     @Test
-    void refusedDuringTheHold() {
+    void refusalDuringHoldUpIsJudgedNormally() {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS),
@@ -325,7 +325,7 @@ class CheckerTest {
 
     /** A call that succeeds during a hold-up shows that the hold-up blocks nothing. */
     @Test
-    void doneDuringTheHold() {
+    void successDuringHoldUpIsDetected() {
         assertThat(broken(Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 0, 100 * MS), grant(0, 0, 10, 20, 1)))
                 .containsExactly(Rule.R3_8);
     }
@@ -351,7 +351,7 @@ class CheckerTest {
 
     /** A write without a response may or may not have happened. If its version was read, it did. */
     @Test
-    void writeWithoutAnswer() {
+    void writeWithoutResponseCountsOnlyIfRead() {
         Event unknown = access(Op.WRITE, Outcome.UNKNOWN, 10, 0, 1);
         assertThat(broken(unknown, access(Op.WRITE, Outcome.DONE, 20, 0, 2))).isEmpty();
         assertThat(broken(unknown, access(Op.READ, Outcome.DONE, 15, 0, 1), access(Op.WRITE, Outcome.DONE, 20, 1, 2)))
@@ -362,7 +362,7 @@ class CheckerTest {
 
     /** A read after a write must not return the replaced version. */
     @Test
-    void readOfWhatIsGone() {
+    void staleReadIsDetected() {
         Event write = access(Op.WRITE, Outcome.DONE, 10, 1, 2);
         assertThat(broken(write, access(Op.READ, Outcome.DONE, 9, 0, 1))).isEmpty();
         assertThat(broken(write, access(Op.READ, Outcome.DONE, 11, 0, 1))).containsExactly(Rule.R5_6);

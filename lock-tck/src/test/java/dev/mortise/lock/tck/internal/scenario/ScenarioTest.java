@@ -8,7 +8,7 @@ class ScenarioTest {
 
     /** Printing and parsing a scenario gives an equal scenario. */
     @Test
-    void isItsText() {
+    void textFormRoundTrips() {
         for (Scenario scenario : Scenario.corpus()) {
             assertThat(Scenario.parse(scenario.origin(), scenario.text())).isEqualTo(scenario);
         }
@@ -19,7 +19,7 @@ class ScenarioTest {
 
     /** Shrinking removes unneeded steps and minimizes the remaining ones. */
     @Test
-    void shrinks() {
+    void shrinksToAMinimalScenario() {
         Scenario found = Scenario.parse(
                 "", "acquire 1 b 500; wait 700; renew 2 a; release 1 b; wait 340; evict c; acquire 2 c; release 2 c");
         Scenario shortest = Shrinker.shrink(
