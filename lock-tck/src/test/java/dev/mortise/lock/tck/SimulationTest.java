@@ -60,7 +60,7 @@ class SimulationTest extends VirtualTimeProperty {
 
     private static final long LEASE = 1_000_000_000;
 
-    private static final WrongTable TABLE = new WrongTable("Clients", WrongClient.values());
+    private static final WrongTable<WrongClient> TABLE = new WrongTable<>("wrong-clients.md");
 
     // Silenced during the tests, because it would log thousands of undos that got no response.
     private final Logger log = Logger.getLogger("dev.mortise.lock");
@@ -212,7 +212,7 @@ class SimulationTest extends VirtualTimeProperty {
 
     @AfterAll
     static void table() throws IOException {
-        TABLE.end();
+        TABLE.write();
     }
 
     @Test

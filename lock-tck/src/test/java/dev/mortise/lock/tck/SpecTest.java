@@ -53,19 +53,6 @@ class SpecTest {
         }
     }
 
-    /** The README lists what to check for each backend rule. */
-    @Test
-    void readmeHasHintsForEachRule() throws IOException {
-        String readme = Files.readString(Path.of("README.md"), StandardCharsets.UTF_8);
-        for (Rule rule : Rule.values()) {
-            if (rule.scope != Rule.Scope.CLIENT) {
-                assertThat(readme)
-                        .as("lock-tck/README.md")
-                        .contains("| " + rule.number() + " | " + rule.must + " | " + rule.check + " |");
-            }
-        }
-    }
-
     /** The README's examples compile against a stub of the author's backend. */
     @Test
     void readmeCompiles(@TempDir Path folder) throws IOException {
@@ -137,6 +124,9 @@ class SpecTest {
                     rule.scope == Rule.Scope.CLIENT
                             ? "SimulationTest"
                             : tests(rule).get(0)));
+            if (rule.scope != Rule.Scope.CLIENT) {
+                text.append(String.format(Locale.ROOT, "  Check: %s%n", rule.check));
+            }
         }
         return text.toString();
     }

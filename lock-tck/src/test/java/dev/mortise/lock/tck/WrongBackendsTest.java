@@ -48,7 +48,7 @@ class WrongBackendsTest {
 
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    private static final WrongTable TABLE = new WrongTable("Backends", Wrong.values());
+    private static final WrongTable<Wrong> TABLE = new WrongTable<>("wrong-backends.md");
 
     /** Short timeouts, so that hangs are detected quickly. Only wrong backends run with them. */
     private static final Delays DELAYS = new Delays(Duration.ofMillis(60), Duration.ofMillis(700));
@@ -150,7 +150,7 @@ class WrongBackendsTest {
 
     @AfterAll
     static void table() throws IOException {
-        TABLE.end();
+        TABLE.write();
     }
 
     /** A rule without a wrong backend has never been seen to fail. */

@@ -1,85 +1,38 @@
 package dev.mortise.lock.tck;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Arrays;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 
-/**
- * Checks one table of {@code docs/wrong-backends.md} against the tests' results. {@code -Dmortise.tck.table=true}
- * rewrites the table instead.
- */
-final class WrongTable {
-    private static final Path PAGE = Path.of("..", "docs", "wrong-backends.md");
-    private static final boolean WRITE = Boolean.getBoolean("mortise.tck.table");
+/** Collects how each deliberate bug was found, and writes that as a Markdown table in {@code target}. */
+final class WrongTable<W extends Enum<W>> {
+    private final Path file;
+    private final Map<W, String> rows = new TreeMap<>();
 
-    private final String title;
-    private final List<Enum<?>> all;
-    private final Map<Integer, String> rows = new TreeMap<>();
+    WrongTable(String fileName) {
+        file = Path.of("target", fileName);
+    }
 
     /**
-     * Creates the check for one table.
+     * Adds the row of one bug.
      *
-     * @param title the heading of the table's chapter
-     * @param all the bugs, in row order
+     * @param needed the number of scenarios until the bug was found, or the kind of test that found it
+     * @param shortest the shrunk scenario; empty if there is none
      */
-    WrongTable(String title, Enum<?>... all) {
-        this.title = title;
-        this.all = List.of(all);
+    void row(W bug, String what, String rule, String needed, String shortest) {
+        String name = bug.name().toLowerCase(Locale.ROOT).replace('_', ' ');
+        rows.put(bug, "| " + String.join(" | ", name, what, rule, needed, shortest) + " |");
     }
 
-    /** Checks or records the row for one bug and what detected it. */
-    @SuppressWarnings("EnumOrdinal") // The table lists the bugs in declaration order.
-    void row(Enum<?> mistake, String what, String rule, String needed, String shortest) {
-        String row = String.format(
-                Locale.ROOT,
-                "| %s | %s | %s | %s | %s |",
-                mistake.name().toLowerCase(Locale.ROOT).replace('_', ' '),
-                what,
-                rule,
-                needed,
-                shortest);
-        rows.put(all.indexOf(mistake), row);
-        if (!WRITE) {
-            assertThat(table())
-                    .as(PAGE + ", chapter " + title + "; -Dmortise.tck.table=true writes what was seen")
-                    .contains(row);
-        }
-    }
-
-    /** Called after all tests: writes the table if requested, and checks that it has no extra rows. */
-    void end() throws IOException {
-        if (WRITE && rows.size() == all.size()) {
-            String page = Files.readString(PAGE, StandardCharsets.UTF_8);
-            int from = page.indexOf(String.join("\n", table()), page.indexOf("## " + title + "\n"));
-            int to = page.indexOf("\n\n", from) < 0 ? page.length() - 1 : page.indexOf("\n\n", from);
-            Files.writeString(
-                    PAGE,
-                    page.substring(0, from) + String.join("\n", rows.values()) + page.substring(to),
-                    StandardCharsets.UTF_8);
-        }
-        assertThat(table()).as(PAGE + ", chapter " + title).hasSize(all.size());
-    }
-
-    /** The rows as they are on the page. */
-    private List<String> table() {
-        try {
-            String page = Files.readString(PAGE, StandardCharsets.UTF_8);
-            String chapter = page.substring(page.indexOf("## " + title + "\n"));
-            int end = chapter.indexOf("\n## ");
-            return Arrays.stream((end < 0 ? chapter : chapter.substring(0, end)).split("\n", -1))
-                    .filter(line -> line.startsWith("| "))
-                    .skip(1)
-                    .toList();
-        } catch (IOException e) {
-            throw new AssertionError(e);
-        }
+    void write() throws IOException {
+        List<String> lines = new ArrayList<>(
+                List.of("| bug | what is wrong | rule that finds it | needed | shortest scenario |", "|---|---|---|---|---|"));
+        lines.addAll(rows.values());
+        Files.write(file, lines);
     }
 }
