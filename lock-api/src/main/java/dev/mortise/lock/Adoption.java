@@ -27,9 +27,9 @@ final class Adoption {
     /** The owner that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
     private record Heir(String owner, Alarms.Alarm forget) {}
 
-    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions terms) {
+    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions options) {
         context.requireHandover();
-        Workers.Here here = context.workers().here();
+        Workers.CallerExecutor here = context.workers().here();
         CompletableFuture<Optional<Lease>> done;
         context.lock();
         try {
@@ -39,7 +39,9 @@ final class Adoption {
             // A backend accepts one call per owner at a time. A second thread therefore shares the first thread's
             // failure, or gets an empty result.
             CompletableFuture<Optional<Lease>> first = running.get(ticketText);
-            done = first == null ? start(ticket, ticketText, terms, here) : first.thenApply(lease -> Optional.empty());
+            done = first == null
+                    ? start(ticket, ticketText, options, here)
+                    : first.thenApply(lease -> Optional.empty());
         } finally {
             context.unlock();
         }
@@ -47,20 +49,20 @@ final class Adoption {
     }
 
     private CompletableFuture<Optional<Lease>> start(
-            Ticket ticket, String ticketText, LeaseOptions terms, Workers.Here here) {
+            Ticket ticket, String ticketText, LeaseOptions options, Workers.CallerExecutor here) {
         long now = context.now();
         long rest = ticket.untilDeadline(context.time());
         if (rest == 0) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
         Claim heldClaim = Claim.of(ticket.name(), ticket.owner(), ticket.lease());
-        Duration lease = heirLease(ticket, terms, rest);
+        Duration lease = heirLease(ticket, options, rest);
         String owner = heirs.computeIfAbsent(ticketText, text -> {
                     long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(lease));
                     return new Heir(context.newOwner(), context.alarms().at(now + keep, () -> heirs.remove(text)));
                 })
                 .owner();
-        Claim heir = context.limited(Claim.of(ticket.name(), owner, lease), Math.min(terms.holdAtMost(), rest));
+        Claim heir = context.limited(Claim.of(ticket.name(), owner, lease), Math.min(options.holdAtMost(), rest));
         Grant held = heldClaim.granted(ticket.lease(), ticket.token(), now);
         Caller caller = Caller.of("adopt");
         CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
@@ -70,7 +72,7 @@ final class Adoption {
             context.lock();
             try {
                 running.remove(ticketText);
-                long limit = Math.min(terms.holdAtMost(), ticket.untilDeadline(context.time()));
+                long limit = Math.min(options.holdAtMost(), ticket.untilDeadline(context.time()));
                 adopted(ticketText, heir, limit, grant, error, caller, done);
             } finally {
                 context.unlock();
@@ -80,11 +82,11 @@ final class Adoption {
     }
 
     /** A hold with a deadline keeps the length of its lease, so that its next ticket is valid for as long. */
-    private Duration heirLease(Ticket ticket, LeaseOptions terms, long rest) {
+    private Duration heirLease(Ticket ticket, LeaseOptions options, long rest) {
         if (rest == Nanos.FOREVER) {
-            return terms.lease();
+            return options.lease();
         }
-        long lease = Math.max(Nanos.of(ticket.lease()), Nanos.of(terms.lease()));
+        long lease = Math.max(Nanos.of(ticket.lease()), Nanos.of(options.lease()));
         return context.fitLease(Duration.ofNanos(Math.min(rest, lease)));
     }
 

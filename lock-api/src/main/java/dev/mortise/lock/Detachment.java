@@ -52,9 +52,9 @@ final class Detachment {
 
     /** Ends the hold after a confirmed renewal, and returns the renewed grant. */
     private Grant renewAndEnd(Hold hold) {
-        Workers.Here here = context.workers().here();
+        Workers.CallerExecutor here = context.workers().here();
         while (true) {
-            CompletableFuture<Void> landed;
+            CompletableFuture<Void> renewalDone;
             Grant before;
             boolean ours = false;
             holds.requireHeld(hold);
@@ -64,7 +64,7 @@ final class Detachment {
                 if (!hold.isActive()) {
                     continue; // requireHeld throws the reason.
                 }
-                landed = hold.nextRenewal();
+                renewalDone = hold.nextRenewal();
                 // A grant has at most one renewal in flight, so wait for a running one first.
                 if (!hold.isRenewing()) {
                     ours = true;
@@ -73,7 +73,7 @@ final class Detachment {
             } finally {
                 context.unlock();
             }
-            here.awaitUninterruptibly(landed);
+            here.awaitUninterruptibly(renewalDone);
             if (ours) {
                 return end(hold, before);
             }
@@ -96,7 +96,7 @@ final class Detachment {
             holds.end(hold, Hold.State.DETACHED);
             long now = context.now();
             context.events()
-                    .tell(
+                    .publish(
                             LockEvent.Kind.RELEASED,
                             hold.claim(),
                             hold.token(),
@@ -146,8 +146,8 @@ final class Detachment {
         }
     }
 
-    private <T> Optional<T> await(BiConsumer<Executor, Gateway.Answer<T>> call) {
-        Workers.Here here = context.workers().here();
+    private <T> Optional<T> await(BiConsumer<Executor, Gateway.Callback<T>> call) {
+        Workers.CallerExecutor here = context.workers().here();
         CompletableFuture<Optional<T>> done = new CompletableFuture<>();
         call.accept(here, (response, error) -> {
             if (error == null) {

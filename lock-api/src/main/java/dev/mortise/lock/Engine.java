@@ -26,7 +26,7 @@ final class Engine {
     private final HoldTable holds;
     private final Waiters waiters;
     private final Detachment detachment;
-    private final Adoption handover;
+    private final Adoption adoption;
     private final Shutdown shutdown;
 
     Engine(EngineContext context) {
@@ -35,8 +35,8 @@ final class Engine {
         holds = new HoldTable(context, undos, hold -> new Lease(new HeldLease(hold)), this::wake);
         waiters = new Waiters(context, undos, holds);
         detachment = new Detachment(context, undos, holds, this::wake);
-        handover = new Adoption(context, undos, holds);
-        shutdown = new Shutdown(context, undos, holds, waiters, handover);
+        adoption = new Adoption(context, undos, holds);
+        shutdown = new Shutdown(context, undos, holds, waiters, adoption);
     }
 
     private void wake(String name) {
@@ -65,11 +65,11 @@ final class Engine {
     }
 
     Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions options) {
-        return handover.adopt(ticket, ticketText, options);
+        return adoption.adopt(ticket, ticketText, options);
     }
 
-    Holder shown(String name, Holder holder) {
-        return holds.shown(name, holder);
+    Holder withLeaseToken(String name, Holder holder) {
+        return holds.withLeaseToken(name, holder);
     }
 
     /**
@@ -79,7 +79,7 @@ final class Engine {
      * @throws LockStoreException if the store did not acknowledge the release, which is then retried in the background
      */
     boolean release(Hold hold) {
-        Workers.Here here = context.workers().here();
+        Workers.CallerExecutor here = context.workers().here();
         CompletableFuture<Boolean> done = release(hold, here);
         here.awaitUninterruptibly(done);
         try {
@@ -108,7 +108,7 @@ final class Engine {
                 long now = context.now();
                 if (next != null && next.mayTakeTurnAfter(hold, now)) {
                     context.events()
-                            .tell(
+                            .publish(
                                     LockEvent.Kind.RELEASED,
                                     hold.claim(),
                                     hold.token(),
@@ -120,12 +120,12 @@ final class Engine {
                 } else if (next == null) {
                     context.gateway().release(hold.claim(), on, (live, error) -> released(hold, live, error, done));
                 } else {
-                    Claim claim = waiters.isAsked(next);
+                    Claim claim = waiters.beginHandOff(next);
                     context.gateway().release(hold.claim(), claim, on, (live, attempt, error) -> {
                         context.lock();
                         try {
                             released(hold, live, error, done);
-                            waiters.passed(next, claim, attempt, error);
+                            waiters.onHandOff(next, claim, attempt, error);
                         } finally {
                             context.unlock();
                         }
@@ -150,7 +150,13 @@ final class Engine {
             }
             if (error != null) {
                 context.events()
-                        .tell(LockEvent.Kind.UNRELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, error);
+                        .publish(
+                                LockEvent.Kind.UNRELEASED,
+                                hold.claim(),
+                                hold.token(),
+                                now - hold.acquiredAt(),
+                                0,
+                                error);
                 undos.add(hold.claim(), hold.token(), false);
                 waiters.wake(hold.claim().name());
                 done.completeExceptionally(error);
@@ -161,10 +167,10 @@ final class Engine {
                 Loss loss = new Loss(hold.claim().name(), hold.token(), Loss.Reason.REVOKED, context.store());
                 hold.lossSignal().fire(loss, context.workers().waiting());
                 context.events()
-                        .tell(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+                        .publish(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
             } else {
                 context.events()
-                        .tell(LockEvent.Kind.RELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+                        .publish(LockEvent.Kind.RELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
             }
             waiters.wake(hold.claim().name());
             done.complete(live);
@@ -238,7 +244,7 @@ final class Engine {
     String contents() {
         context.lock();
         try {
-            return "holds " + holds.size() + ", " + waiters + ", undos " + undos.size() + ", heirs " + handover.size()
+            return "holds " + holds.size() + ", " + waiters + ", undos " + undos.size() + ", heirs " + adoption.size()
                     + ", alarms " + context.alarms().size();
         } finally {
             context.unlock();

@@ -270,7 +270,7 @@ final class EngineContext {
     }
 
     /** Runs a call that does not wait for a lock, and so cannot be interrupted. */
-    static <T> T resultUninterruptibly(Workers.Here here, CompletableFuture<T> done) {
+    static <T> T resultUninterruptibly(Workers.CallerExecutor here, CompletableFuture<T> done) {
         here.awaitUninterruptibly(done);
         try {
             return result(done);

@@ -25,7 +25,7 @@ final class Events {
         this.executor = executor;
     }
 
-    void tell(LockEvent.Kind kind, Claim claim, long token, long took, long remaining, @Nullable Throwable cause) {
+    void publish(LockEvent.Kind kind, Claim claim, long token, long took, long remaining, @Nullable Throwable cause) {
         if (!listeners.isEmpty()) {
             add(kind, claim.name(), claim.owner(), token, took, remaining, cause);
         }

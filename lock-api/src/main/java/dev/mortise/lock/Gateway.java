@@ -17,40 +17,40 @@ import org.jspecify.annotations.Nullable;
  * responses come late or never.
  */
 interface Gateway {
-    Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done);
+    Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done);
 
-    void renew(List<Grant> grants, Executor on, Answer<Renewal> done);
+    void renew(List<Grant> grants, Executor on, Callback<Renewal> done);
 
-    void release(Claim claim, Executor on, Answer<Boolean> done);
+    void release(Claim claim, Executor on, Callback<Boolean> done);
 
     /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
-    default void release(Claim claim, Claim next, Executor on, Passed done) {
-        release(claim, on, (live, error) -> done.come(live, null, error));
+    default void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+        release(claim, on, (live, error) -> done.accept(live, null, error));
     }
 
-    void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done);
+    void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done);
 
     /** The default is for scripted stores, which keep nothing per claim in the client. */
-    default void detached(Grant grant, Executor on, Answer<Boolean> done) {
-        on.execute(() -> done.come(true, null));
+    default void detached(Grant grant, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
     }
 
     /** A read that shows whether the store responds. The default is for scripted stores, which have no reads. */
-    default void ping(String name, Executor on, Answer<Boolean> done) {
-        on.execute(() -> done.come(true, null));
+    default void ping(String name, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
     }
 
     /** Receives a response or an exception. Both are null only when {@code adopt} finds no live claim. */
-    interface Answer<T> {
-        void come(@Nullable T answer, @Nullable Throwable error);
+    interface Callback<T> {
+        void accept(@Nullable T response, @Nullable Throwable error);
     }
 
     /**
      * Receives the result of a combined release and acquire. The attempt is null if none was made or its outcome is
      * unknown.
      */
-    interface Passed {
-        void come(@Nullable Boolean live, @Nullable Attempt attempt, @Nullable Throwable error);
+    interface HandOffCallback {
+        void accept(@Nullable Boolean live, @Nullable Attempt attempt, @Nullable Throwable error);
     }
 
     /** An acquire call in progress. */
@@ -79,42 +79,42 @@ interface Gateway {
         }
 
         @Override
-        public Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done) {
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
             Interruptible call = new Interruptible(
                     () -> backend.acquire(claim, patience),
-                    on instanceof Workers.Here here && here.isCallingThread(),
+                    on instanceof Workers.CallerExecutor here && here.isCallingThread(),
                     done);
             on.execute(call);
             return call;
         }
 
         @Override
-        public void renew(List<Grant> grants, Executor on, Answer<Renewal> done) {
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
             on.execute(() -> run(() -> backend.renew(grants), done));
         }
 
         @Override
-        public void release(Claim claim, Executor on, Answer<Boolean> done) {
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
             on.execute(() -> run(() -> backend.release(claim), done));
         }
 
         @Override
-        public void release(Claim claim, Claim next, Executor on, Passed done) {
+        public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
             on.execute(() -> {
                 AtomicReference<@Nullable Attempt> attempt = new AtomicReference<>();
                 run(
                         () -> backend.release(claim, next, attempt::set),
-                        (live, error) -> done.come(live, attempt.get(), error));
+                        (live, error) -> done.accept(live, attempt.get(), error));
             });
         }
 
         @Override
-        public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
             on.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
         }
 
         @Override
-        public void detached(Grant grant, Executor on, Answer<Boolean> done) {
+        public void detached(Grant grant, Executor on, Callback<Boolean> done) {
             on.execute(() -> run(
                     () -> {
                         backend.detached(grant);
@@ -124,24 +124,24 @@ interface Gateway {
         }
 
         @Override
-        public void ping(String name, Executor on, Answer<Boolean> done) {
+        public void ping(String name, Executor on, Callback<Boolean> done) {
             on.execute(() -> run(() -> backend.holder(name).isPresent(), done));
         }
 
-        private interface Question<T> {
+        private interface BlockingCall<T> {
             @Nullable
-            T ask() throws Exception;
+            T run() throws Exception;
         }
 
-        private static <T> void run(Question<T> call, Answer<T> done) {
-            @Nullable T answer;
+        private static <T> void run(BlockingCall<T> call, Callback<T> done) {
+            @Nullable T response;
             try {
-                answer = call.ask();
+                response = call.run();
             } catch (Throwable e) { // Errors too: the engine must undo the call's possible effect in the store.
-                done.come(null, e);
+                done.accept(null, e);
                 return;
             }
-            done.come(answer, null);
+            done.accept(response, null);
         }
 
         /**
@@ -150,8 +150,8 @@ interface Gateway {
          * sent, because its undo may already be in flight.
          */
         private static final class Interruptible implements Runnable, Call {
-            private final Question<Attempt> call;
-            private final Answer<Attempt> done;
+            private final BlockingCall<Attempt> call;
+            private final Callback<Attempt> done;
             private final boolean usersThread;
             private @Nullable Thread thread;
             private boolean interrupted;
@@ -159,7 +159,7 @@ interface Gateway {
             /** Whether this class set the thread's interrupt flag, and so must clear it. */
             private boolean signalled;
 
-            Interruptible(Question<Attempt> call, boolean usersThread, Answer<Attempt> done) {
+            Interruptible(BlockingCall<Attempt> call, boolean usersThread, Callback<Attempt> done) {
                 this.call = call;
                 this.usersThread = usersThread;
                 this.done = done;
@@ -171,7 +171,7 @@ interface Gateway {
                         () -> {
                             enter();
                             try {
-                                return call.ask();
+                                return call.run();
                             } finally {
                                 leave();
                             }

@@ -35,7 +35,7 @@ final class Hold {
      * On a fair store without turns, a local waiter joins the store's queue this many nanoseconds after the grant.
      * Until then, the holder's release may acquire for the waiter in the same request.
      */
-    static final long PASSED_WITHIN = 10_000_000;
+    static final long HAND_OFF_WITHIN = 10_000_000;
 
     /** The most by which a limited hold ends early to save a renewal. */
     private static final long LATENCY = 250_000_000;
@@ -57,7 +57,7 @@ final class Hold {
     /**
      * The number of the last waiter that arrived before the claim was sent. Later waiters get no turn of this claim.
      */
-    private final long lastInLine;
+    private final long lastWaiter;
 
     private final Caller caller;
     private WeakReference<Lease> handle = new WeakReference<>(null);
@@ -70,24 +70,24 @@ final class Hold {
 
     private Grant grant;
     private final long fixedEnd;
-    private final long enough;
+    private final long renewUntil;
     private long deadline;
 
     /** When to check next for a leaked handle and a due renewal. */
-    private long nextLook;
+    private long nextCheck;
 
     private boolean inFlight;
-    private int unanswered;
+    private int failedRenewals;
     private Alarms.@Nullable Alarm alarm;
 
     private final LossSignal lossSignal = new LossSignal();
 
     /** Completes when the renewal in flight returns. A detach waits for it instead of sending a second renewal. */
-    private @Nullable CompletableFuture<Void> landed;
+    private @Nullable CompletableFuture<Void> renewalDone;
 
     /** Creates the first hold of a claim. */
-    Hold(Grant grant, TokenScale tokens, long lastInLine, long holdAtMost, long now, Caller caller) {
-        this(grant, tokens, 0, now, lastInLine, holdAtMost, start(grant, holdAtMost, now), now, caller);
+    Hold(Grant grant, TokenScale tokens, long lastWaiter, long holdAtMost, long now, Caller caller) {
+        this(grant, tokens, 0, now, lastWaiter, holdAtMost, start(grant, holdAtMost, now), now, caller);
     }
 
     /**
@@ -104,7 +104,7 @@ final class Hold {
             TokenScale tokens,
             int turn,
             long grantedAt,
-            long lastInLine,
+            long lastWaiter,
             long holdAtMost,
             long since,
             long now,
@@ -115,14 +115,14 @@ final class Hold {
         this.tokens = tokens;
         this.turn = turn;
         this.grantedAt = grantedAt;
-        this.lastInLine = lastInLine;
+        this.lastWaiter = lastWaiter;
         this.acquiredAt = now;
         this.caller = caller;
         fixedEnd = now + holdAtMost;
         // A lease that covers the whole limit needs no renewal.
-        enough = holdAtMost == Nanos.FOREVER ? fixedEnd : since + holdAtMost - margin(holdAtMost);
+        renewUntil = holdAtMost == Nanos.FOREVER ? fixedEnd : since + holdAtMost - margin(holdAtMost);
         deadline = deadline(grant);
-        count();
+        updateTimes();
     }
 
     static int turnsPerClaim(Guarantees guarantees) {
@@ -191,15 +191,15 @@ final class Hold {
     /** Replaces the alarm with one for the next renewal or the deadline. */
     void setAlarm(Alarms alarms, Runnable action) {
         alarms.cancel(alarm);
-        alarm = alarms.at(inFlight ? end : Nanos.earlier(nextLook, end), action);
+        alarm = alarms.at(inFlight ? end : Nanos.earlier(nextCheck, end), action);
     }
 
     void finish(State last, Alarms alarms) {
         state = last;
         alarms.cancel(alarm);
         alarm = null;
-        if (landed != null) {
-            landed.complete(null); // A hung renewal must not block a detach.
+        if (renewalDone != null) {
+            renewalDone.complete(null); // A hung renewal must not block a detach.
         }
         if (last != State.LOST) {
             lossSignal.dropSubscribers();
@@ -215,11 +215,11 @@ final class Hold {
      */
     boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()
-                && number <= lastInLine
+                && number <= lastWaiter
                 && options.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
                 && !inFlight
-                && unanswered == 0
+                && failedRenewals == 0
                 && !Nanos.reached(now + slack(), grant.since() + Nanos.of(grant.lease()) / 3)
                 && !Nanos.reached(now, deadline);
     }
@@ -230,13 +230,13 @@ final class Hold {
     }
 
     /** On a fair store, the time until which the next local waiter stays out of the store's queue. */
-    long placeFrom(long number, LeaseOptions options, long now) {
-        return mayServe(number, options, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + PASSED_WITHIN : now;
+    long joinQueueAt(long number, LeaseOptions options, long now) {
+        return mayServe(number, options, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + HAND_OFF_WITHIN : now;
     }
 
     /** Creates the hold for the claim's next turn. */
     Hold next(LeaseOptions options, Caller caller, long now) {
-        return new Hold(grant, tokens, turn + 1, grantedAt, lastInLine, options.holdAtMost(), now, now, caller);
+        return new Hold(grant, tokens, turn + 1, grantedAt, lastWaiter, options.holdAtMost(), now, now, caller);
     }
 
     /** The lease's end, less a margin of 1 % for clock drift and 2 ms for clock resolution. */
@@ -249,9 +249,9 @@ final class Hold {
         return lease / 100 + 2_000_000;
     }
 
-    private void count() {
+    private void updateTimes() {
         end = Nanos.earlier(deadline, fixedEnd);
-        nextLook = grant.since() + Nanos.of(grant.lease()) / 3;
+        nextCheck = grant.since() + Nanos.of(grant.lease()) / 3;
     }
 
     /**
@@ -263,17 +263,17 @@ final class Hold {
 
     /** Whether the confirmed lease ends before the end chosen by the user. */
     boolean needsRenewal() {
-        return !Nanos.reached(deadline, enough);
+        return !Nanos.reached(deadline, renewUntil);
     }
 
     /** Applies a confirmed renewal. The deadline never moves back, because earlier confirmations remain valid. */
     void renewed(Grant renewed, long now) {
         grant = renewed;
         deadline = Nanos.later(deadline, deadline(renewed));
-        unanswered = 0;
-        count();
+        failedRenewals = 0;
+        updateTimes();
         // Prevents a busy loop if the backend returns an old 'since'.
-        nextLook = Nanos.later(nextLook, now + slack());
+        nextCheck = Nanos.later(nextCheck, now + slack());
     }
 
     boolean isRenewing() {
@@ -281,7 +281,7 @@ final class Hold {
     }
 
     boolean isDue(long now) {
-        return !inFlight && Nanos.reached(now, nextLook);
+        return !inFlight && Nanos.reached(now, nextCheck);
     }
 
     /** Whether to include this hold in a batch that is sent now. */
@@ -290,7 +290,7 @@ final class Hold {
     }
 
     void skipRenewal(long now) {
-        nextLook = now + Nanos.of(grant.lease()) / 3;
+        nextCheck = now + Nanos.of(grant.lease()) / 3;
     }
 
     void renewalSent() {
@@ -299,25 +299,25 @@ final class Hold {
 
     /** Completes when the current or next renewal returns, or the hold ends. */
     CompletableFuture<Void> nextRenewal() {
-        if (landed == null) {
-            landed = new CompletableFuture<>();
+        if (renewalDone == null) {
+            renewalDone = new CompletableFuture<>();
         }
-        return landed;
+        return renewalDone;
     }
 
     /** Returns the future of {@link #nextRenewal}, for the caller to complete once it has applied the result. */
     @Nullable
     CompletableFuture<Void> renewalReturned() {
         inFlight = false;
-        CompletableFuture<Void> waiting = landed;
-        landed = null;
+        CompletableFuture<Void> waiting = renewalDone;
+        renewalDone = null;
         return waiting;
     }
 
     /** Schedules a retry with exponential back-off, from a sixtieth to a tenth of the lease. */
     void renewalFailed(long now, LongUnaryOperator jitter) {
         long lease = Nanos.of(grant.lease());
-        nextLook = now + jitter.applyAsLong(Math.min(lease / 10, (lease / 60) << Math.min(unanswered, 10)));
-        unanswered++;
+        nextCheck = now + jitter.applyAsLong(Math.min(lease / 10, (lease / 60) << Math.min(failedRenewals, 10)));
+        failedRenewals++;
     }
 }

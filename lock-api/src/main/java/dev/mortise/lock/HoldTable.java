@@ -70,7 +70,7 @@ final class HoldTable {
         holds.put(name, hold);
         setAlarm(hold);
         context.events()
-                .tell(LockEvent.Kind.ACQUIRED, hold.claim(), hold.token(), took, hold.end() - context.now(), null);
+                .publish(LockEvent.Kind.ACQUIRED, hold.claim(), hold.token(), took, hold.end() - context.now(), null);
         return lease;
     }
 
@@ -137,12 +137,12 @@ final class HoldTable {
             }
             long now = context.now();
             for (Hold hold : batch) {
-                CompletableFuture<Void> landed = hold.renewalReturned();
+                CompletableFuture<Void> renewalDone = hold.renewalReturned();
                 if (hold.isActive()) {
                     applyRenewal(hold, live.get(hold.claim()), ended.contains(hold.claim()), failure, now);
                 }
-                if (landed != null) {
-                    landed.complete(null);
+                if (renewalDone != null) {
+                    renewalDone.complete(null);
                 }
             }
         } finally {
@@ -163,7 +163,7 @@ final class HoldTable {
         if (live != null && live.token() == hold.grant().token() && Nanos.reached(now, live.since())) {
             hold.renewed(live, now);
             setAlarm(hold);
-            context.events().tell(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), 0, hold.end() - now, null);
+            context.events().publish(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), 0, hold.end() - now, null);
             return;
         }
         Throwable why = failure;
@@ -176,7 +176,7 @@ final class HoldTable {
         }
         hold.renewalFailed(now, context::jitter);
         setAlarm(hold);
-        context.events().tell(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
+        context.events().publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
     }
 
     /** Removes the hold locally. The caller must release its claim in the store. */
@@ -202,7 +202,7 @@ final class HoldTable {
     private void notifyLoss(Hold hold, Loss loss) {
         end(hold, Hold.State.LOST);
         long now = context.now();
-        context.events().tell(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+        context.events().publish(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
         hold.lossSignal().fire(loss, context.workers().waiting());
     }
 
@@ -214,7 +214,7 @@ final class HoldTable {
                 hold.caller().stack());
         long now = context.now();
         context.events()
-                .tell(
+                .publish(
                         LockEvent.Kind.LEAKED,
                         hold.claim(),
                         hold.token(),
@@ -291,7 +291,7 @@ final class HoldTable {
     }
 
     /** Converts the store's token to the lease's token. Another client's claim gets the token of its first turn. */
-    Holder shown(String name, Holder holder) {
+    Holder withLeaseToken(String name, Holder holder) {
         context.lock();
         try {
             Hold own = holds.get(name);

@@ -24,7 +24,7 @@ final class Inspection {
 
     Optional<Holder> holder(String name) {
         context.requireOpen();
-        return backend.holder(name).map(holder -> engine.shown(name, holder));
+        return backend.holder(name).map(holder -> engine.withLeaseToken(name, holder));
     }
 
     SortedMap<String, Holder> holders(String prefix, int limit) {
@@ -40,7 +40,8 @@ final class Inspection {
                     context.store() + " cannot list its locks; query the holder of each name instead");
         }
         SortedMap<String, Holder> holders = new TreeMap<>();
-        backend.holders(prefix, limit).forEach((name, holder) -> holders.put(name, engine.shown(name, holder)));
+        backend.holders(prefix, limit)
+                .forEach((name, holder) -> holders.put(name, engine.withLeaseToken(name, holder)));
         return Collections.unmodifiableSortedMap(holders);
     }
 

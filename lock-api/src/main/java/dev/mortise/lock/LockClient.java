@@ -347,7 +347,7 @@ public final class LockClient implements AutoCloseable {
                 throw new IllegalArgumentException("call-timeout must be positive: " + callTimeout);
             }
             LeaseLengths.requireRetries(lease, callTimeout);
-            String label = shownAs(this.label);
+            String label = labelOrDefault(this.label);
             Duration outageLimit = this.outageLimit != null
                     ? this.outageLimit
                     : ClientOptions.OUTAGE_LIMIT.parse(ClientOptions.OUTAGE_LIMIT.fallback());
@@ -398,7 +398,7 @@ public final class LockClient implements AutoCloseable {
                     : context.withOutageTolerance(Collections.max(List.of(callTimeout, outageLimit.dividedBy(10))));
         }
 
-        private static String shownAs(@Nullable String label) {
+        private static String labelOrDefault(@Nullable String label) {
             if (label == null || label.isEmpty()) {
                 String host;
                 try {

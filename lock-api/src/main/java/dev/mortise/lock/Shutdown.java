@@ -22,14 +22,14 @@ final class Shutdown {
     private final Undos undos;
     private final HoldTable holds;
     private final Waiters waiters;
-    private final Adoption handover;
+    private final Adoption adoption;
 
-    Shutdown(EngineContext context, Undos undos, HoldTable holds, Waiters waiters, Adoption handover) {
+    Shutdown(EngineContext context, Undos undos, HoldTable holds, Waiters waiters, Adoption adoption) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
         this.waiters = waiters;
-        this.handover = handover;
+        this.adoption = adoption;
     }
 
     /** Registers a body that runs on this thread. Throws if the lease is already lost. */
@@ -69,7 +69,7 @@ final class Shutdown {
             context.markClosed();
             List<Waiter> ended = waiters.close();
             context.alarms().clear();
-            handover.close();
+            adoption.close();
             for (Hold hold : holds.close()) {
                 all.add(releaseWhenStopped(hold, awaited));
             }
@@ -87,7 +87,7 @@ final class Shutdown {
         } finally {
             context.unlock();
         }
-        Workers.Here here = context.workers().here();
+        Workers.CallerExecutor here = context.workers().here();
         here.awaitUninterruptibly(within(context.callTimeout(), allOf(awaited)));
         CompletableFuture<Void> stopped = allOf(all);
         boolean stillWorking = !stopped.isDone();

@@ -149,7 +149,7 @@ final class Undos {
             }
             return;
         }
-        context.events().tell(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
+        context.events().publish(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
         if (context.isClosed() || Nanos.reached(now, undo.giveUp)) {
             LOG.log(
                     Level.WARNING,
@@ -192,7 +192,7 @@ final class Undos {
         if (undos.isEmpty()) {
             done.complete(null);
         } else {
-            context.workers().widenUndos(undos.size());
+            context.workers().addUndoThreads(undos.size());
             completeWhenStalled(done, context.now());
         }
     }

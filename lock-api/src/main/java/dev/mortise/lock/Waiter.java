@@ -29,7 +29,7 @@ final class Waiter {
     private final EngineContext context;
     private final String name;
     private final LeaseOptions options;
-    private final boolean inLine;
+    private final boolean isQueued;
     private final long start;
     private final long end;
     private final Executor on;
@@ -42,12 +42,12 @@ final class Waiter {
     private long number;
 
     /** False if the current attempt is part of another caller's release request. */
-    private boolean asksItself = true;
+    private boolean sendsItself = true;
 
     private @Nullable Claim claim;
 
     /** The number of the last waiter that arrived before {@link #claim} was sent. */
-    private long lastInLine;
+    private long lastWaiter;
 
     private Gateway.@Nullable Call call;
     private Alarms.@Nullable Alarm alarm;
@@ -58,16 +58,16 @@ final class Waiter {
 
     private @Nullable Hold granted;
     private long pause;
-    private long askedAt;
+    private long sentAt;
 
     /** The latest end of the holder's lease, according to the last refusal. */
     private long heldUntil;
 
-    Waiter(EngineContext context, String name, LeaseOptions options, boolean inLine, long patience, Executor on) {
+    Waiter(EngineContext context, String name, LeaseOptions options, boolean isQueued, long patience, Executor on) {
         this.context = context;
         this.name = name;
         this.options = options;
-        this.inLine = inLine;
+        this.isQueued = isQueued;
         this.start = context.now();
         this.end = start + patience;
         this.on = on;
@@ -77,8 +77,8 @@ final class Waiter {
         return name;
     }
 
-    boolean inLine() {
-        return inLine;
+    boolean isQueued() {
+        return isQueued;
     }
 
     long start() {
@@ -108,11 +108,11 @@ final class Waiter {
 
     /** Whether store calls run on the thread that waits for them. */
     boolean runsOwnCalls() {
-        return on instanceof Workers.Here here && here.isCallingThread();
+        return on instanceof Workers.CallerExecutor here && here.isCallingThread();
     }
 
     Duration left(long now) {
-        return inLine && !isOver(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
+        return isQueued && !isOver(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
     }
 
     boolean isOver(long now) {
@@ -151,20 +151,20 @@ final class Waiter {
     }
 
     /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
-    Claim beginAttempt(long lastInLine) {
+    Claim beginAttempt(long lastWaiter) {
         cancelAlarm();
         call = null;
-        asksItself = false;
+        sendsItself = false;
         state = State.CALLING;
         Claim next = context.limited(Claim.of(name, context.newOwner(), options.lease()), options.holdAtMost());
         claim = next;
-        askedAt = context.now();
-        this.lastInLine = lastInLine;
+        sentAt = context.now();
+        this.lastWaiter = lastWaiter;
         return next;
     }
 
-    void send(Claim claim, Duration patience, Gateway.Answer<Attempt> response) {
-        asksItself = true;
+    void send(Claim claim, Duration patience, Gateway.Callback<Attempt> response) {
+        sendsItself = true;
         call = context.gateway().acquire(claim, patience, on, response);
     }
 
@@ -192,7 +192,7 @@ final class Waiter {
     void abandonCall(Undos undos) {
         Claim sent = claim;
         // A thread that runs its own calls gets here only if its call has not begun, and never will.
-        if (state == State.CALLING && (!runsOwnCalls() || !asksItself) && sent != null) {
+        if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
             interruptCall();
             orphan = context.alarms().at(context.now() + context.callTimeout(), () -> undos.add(sent, 0, true));
         }
@@ -210,7 +210,7 @@ final class Waiter {
             long rest = Nanos.of(held.rest().get());
             // Another lease has begun if the earliest possible end of this one is after the latest possible end of the
             // previous one.
-            another = !first && askedAt + rest - heldUntil > 1_000_000;
+            another = !first && sentAt + rest - heldUntil > 1_000_000;
             heldUntil = now + rest;
         }
         pause = first || another ? shortest : Math.min(pause * 2, shortest * LONGEST_PAUSE);
@@ -228,7 +228,7 @@ final class Waiter {
     Hold firstTurn(Grant grant, long now) {
         // For an earlier attempt, the queue at the time of sending is no longer known.
         return new Hold(
-                grant, context.tokens(), isLatest(grant.claim()) ? lastInLine : 0, options.holdAtMost(), now, caller);
+                grant, context.tokens(), isLatest(grant.claim()) ? lastWaiter : 0, options.holdAtMost(), now, caller);
     }
 
     boolean mayTakeTurnAfter(Hold hold, long now) {
@@ -241,7 +241,7 @@ final class Waiter {
 
     /** When to stop waiting locally for this hold and join a fair store's queue. */
     long joinsStoreQueueAt(Hold hold, long now) {
-        return hold.placeFrom(number, options, now);
+        return hold.joinQueueAt(number, options, now);
     }
 
     void grant(Hold hold) {

@@ -28,8 +28,8 @@ import org.jspecify.annotations.Nullable;
 final class Waiters {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
-    private final Map<String, LinkedHashSet<Waiter>> lines = new HashMap<>();
-    private final Set<Waiter> outsideLines = new HashSet<>();
+    private final Map<String, LinkedHashSet<Waiter>> queues = new HashMap<>();
+    private final Set<Waiter> unqueued = new HashSet<>();
     private long numbers;
 
     private final EngineContext context;
@@ -54,13 +54,13 @@ final class Waiters {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        Workers.Here here = context.workers().here();
+        Workers.CallerExecutor here = context.workers().here();
         Waiter waiter = start(name, options, wait, patience, here);
         try {
             here.await(waiter.done());
         } catch (InterruptedException e) {
             abandon(waiter);
-            takeBack(waiter);
+            releaseUnwanted(waiter);
             throw e;
         }
         return EngineContext.result(waiter.done());
@@ -75,7 +75,7 @@ final class Waiters {
                 .whenComplete((lease, error) -> context.workers().waiting().execute(() -> {
                     boolean taken = error != null ? given.completeExceptionally(error) : given.complete(lease);
                     if (!taken) {
-                        takeBack(waiter);
+                        releaseUnwanted(waiter);
                     }
                 }));
         unused = given.whenComplete((lease, error) -> abandon(waiter));
@@ -90,24 +90,24 @@ final class Waiters {
                 throw context.closedException();
             }
             waiter.arrived(++numbers);
-            if (!waiter.inLine()) {
+            if (!waiter.isQueued()) {
                 if (holds.ownHold(name) != null) {
                     finish(waiter, Optional.empty(), null);
                 } else {
-                    outsideLines.add(waiter);
-                    ask(waiter);
+                    unqueued.add(waiter);
+                    sendAcquire(waiter);
                 }
                 return waiter;
             }
-            LinkedHashSet<Waiter> line = lines.computeIfAbsent(name, n -> new LinkedHashSet<>());
-            line.add(waiter);
+            LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
+            queue.add(waiter);
             if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
-                waiter.warnAfterOneLease(() -> warnOfSelf(waiter));
+                waiter.warnAfterOneLease(() -> warnOfSelfDeadlock(waiter));
             }
-            if (line.size() == 1) {
-                askOrPark(waiter);
+            if (queue.size() == 1) {
+                sendOrPark(waiter);
             } else {
-                waiter.setAlarm(waiter.end(), () -> timedOutInLine(waiter, line));
+                waiter.setAlarm(waiter.end(), () -> timedOutInQueue(waiter, queue));
             }
             return waiter;
         } finally {
@@ -116,10 +116,10 @@ final class Waiters {
     }
 
     /** Ends a wait that never reached the head of its queue. It must not report an unavailable store as "held". */
-    private void timedOutInLine(Waiter waiter, Set<Waiter> line) {
+    private void timedOutInQueue(Waiter waiter, Set<Waiter> queue) {
         Throwable failure = outages.lastFailure(waiter.name());
-        line.remove(waiter);
-        outsideLines.add(waiter);
+        queue.remove(waiter);
+        unqueued.add(waiter);
         if (holds.ownHold(waiter.name()) != null) {
             finish(waiter, Optional.empty(), null);
         } else if (failure == null && context.outageLimit() > 0) {
@@ -135,19 +135,19 @@ final class Waiters {
      * only gain a position in a fair store's queue. A waiter that may get a turn needs no position, because it arrived
      * before the holder's claim was sent, and so before every claim behind that one.
      */
-    private void askOrPark(Waiter head) {
+    private void sendOrPark(Waiter head) {
         // If ownHold finds the hold expired, it wakes a pausing head, which would then send two requests.
         head.unpause();
         Hold own = holds.ownHold(head.name());
         if (own == null) {
-            ask(head);
+            sendAcquire(head);
         } else if (!context.guarantees().fair()) {
             park(head, head.end());
         } else {
             long now = context.now();
             long until = head.joinsStoreQueueAt(own, now);
             if (Nanos.reached(now, until)) {
-                ask(head);
+                sendAcquire(head);
             } else {
                 park(head, until);
             }
@@ -160,19 +160,19 @@ final class Waiters {
             if (head.isOver(context.now())) {
                 finish(head, Optional.empty(), null);
             } else {
-                askOrPark(head);
+                sendOrPark(head);
             }
         });
     }
 
-    private void ask(Waiter waiter) {
+    private void sendAcquire(Waiter waiter) {
         Duration left = waiter.left(context.now());
         Claim claim = begin(waiter, left);
         Throwable retried = outages.lastFailure(waiter.name());
-        context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.inLine() ? retried : null);
+        context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
         Duration patience = retried == null ? left : Duration.ZERO;
-        waiter.send(claim, patience, (attempt, error) -> answered(waiter, claim, attempt, error));
+        waiter.send(claim, patience, (attempt, error) -> onResponse(waiter, claim, attempt, error));
     }
 
     private Claim begin(Waiter waiter, Duration left) {
@@ -187,8 +187,8 @@ final class Waiters {
     /** Returns the head of the queue if it is pausing and can take over from a release; otherwise null. */
     @Nullable
     Waiter next(String name) {
-        LinkedHashSet<Waiter> line = lines.get(name);
-        Waiter head = line == null ? null : line.iterator().next();
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        Waiter head = queue == null ? null : queue.iterator().next();
         return head != null
                         && head.state() == Waiter.State.PAUSING
                         && !context.isClosed()
@@ -203,21 +203,21 @@ final class Waiters {
         finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
     }
 
-    /** Starts an attempt that another caller's release will carry. {@link #passed} must receive its result. */
-    Claim isAsked(Waiter waiter) {
+    /** Starts an attempt that another caller's release will carry. {@link #onHandOff} must receive its result. */
+    Claim beginHandOff(Waiter waiter) {
         return begin(waiter, Duration.ZERO);
     }
 
     /**
      * Handles the result of an attempt that a release carried. The attempt is null if the backend made none, or failed.
      */
-    void passed(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
+    void onHandOff(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
         boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
         if (attempt != null || unknown) {
-            context.events().tell(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+            context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
         }
         if (attempt != null) {
-            answered(waiter, claim, attempt, null);
+            onResponse(waiter, claim, attempt, null);
             return;
         }
         waiter.callReturned();
@@ -230,7 +230,7 @@ final class Waiters {
                 finish(waiter, Optional.empty(), null);
             } else {
                 waiter.resetBackOff();
-                askOrPark(waiter);
+                sendOrPark(waiter);
             }
         }
     }
@@ -262,7 +262,7 @@ final class Waiters {
                         null));
     }
 
-    private void answered(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
+    private void onResponse(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
         context.lock();
         try {
             waiter.callReturned();
@@ -302,11 +302,11 @@ final class Waiters {
             if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
-            if (failure != null && waiter.inLine() && outages.isRetryable(failure)) {
+            if (failure != null && waiter.isQueued() && outages.isRetryable(failure)) {
                 retry(waiter, failure);
             } else if (failure != null) {
                 finish(waiter, Optional.empty(), failure);
-            } else if (!waiter.inLine() || waiter.isOver(now)) {
+            } else if (!waiter.isQueued() || waiter.isOver(now)) {
                 finish(waiter, Optional.empty(), null);
             } else {
                 pause(waiter, grant == null ? attempt : null, now);
@@ -317,11 +317,11 @@ final class Waiters {
     }
 
     private void retry(Waiter head, Throwable failure) {
-        head.pauseUntil(outages.failed(head.name(), failure), () -> askOrPark(head));
-        List<Waiter> line = new ArrayList<>(Objects.requireNonNull(lines.get(head.name())));
+        head.pauseUntil(outages.failed(head.name(), failure), () -> sendOrPark(head));
+        List<Waiter> queue = new ArrayList<>(Objects.requireNonNull(queues.get(head.name())));
         // Iterates from the back, so that no waiter that is about to give up becomes the head and sends a request.
-        Collections.reverse(line);
-        for (Waiter waiter : line) {
+        Collections.reverse(queue);
+        for (Waiter waiter : queue) {
             if (outages.mustGiveUp(waiter)) {
                 finish(waiter, Optional.empty(), failure);
             }
@@ -332,18 +332,18 @@ final class Waiters {
         if (holds.ownHold(head.name()) != null) {
             park(head, head.end());
         } else {
-            head.pauseUntil(head.nextRetry(held, now), () -> ask(head));
+            head.pauseUntil(head.nextRetry(held, now), () -> sendAcquire(head));
         }
     }
 
     /** Makes the head of the queue retry now, because this client's own hold of the name has ended. */
     void wake(String name) {
-        LinkedHashSet<Waiter> line = lines.get(name);
-        if (line != null) {
-            Waiter head = line.iterator().next();
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        if (queue != null) {
+            Waiter head = queue.iterator().next();
             if (head.state() == Waiter.State.PAUSING) {
                 head.resetBackOff();
-                askOrPark(head);
+                sendOrPark(head);
             }
         }
     }
@@ -353,18 +353,18 @@ final class Waiters {
             return;
         }
         waiter.finish(failure);
-        if (!outsideLines.remove(waiter) && waiter.inLine()) {
-            LinkedHashSet<Waiter> line = lines.get(waiter.name());
-            if (line != null) {
-                boolean wasHead = line.iterator().next() == waiter;
-                line.remove(waiter);
-                if (line.isEmpty()) {
-                    lines.remove(waiter.name());
+        if (!unqueued.remove(waiter) && waiter.isQueued()) {
+            LinkedHashSet<Waiter> queue = queues.get(waiter.name());
+            if (queue != null) {
+                boolean wasHead = queue.iterator().next() == waiter;
+                queue.remove(waiter);
+                if (queue.isEmpty()) {
+                    queues.remove(waiter.name());
                     outages.forget(waiter.name());
                 } else if (wasHead && !context.isClosed()) {
-                    Waiter head = line.iterator().next();
+                    Waiter head = queue.iterator().next();
                     head.cancelAlarm();
-                    askOrPark(head);
+                    sendOrPark(head);
                 }
             }
         }
@@ -390,7 +390,7 @@ final class Waiters {
     }
 
     /** Releases a lease that its caller no longer wants. */
-    private void takeBack(Waiter waiter) {
+    private void releaseUnwanted(Waiter waiter) {
         context.lock();
         try {
             Hold hold = waiter.granted();
@@ -402,7 +402,7 @@ final class Waiters {
         }
     }
 
-    private void warnOfSelf(Waiter waiter) {
+    private void warnOfSelfDeadlock(Waiter waiter) {
         Hold hold = holds.ownHold(waiter.name());
         if (hold != null
                 && hold.caller().threadId() == waiter.caller().threadId()
@@ -421,8 +421,8 @@ final class Waiters {
 
     /** Ends all waits permanently. Returns the waiters, whose threads may still be in a call to the store. */
     List<Waiter> close() {
-        List<Waiter> all = new ArrayList<>(outsideLines);
-        lines.values().forEach(all::addAll);
+        List<Waiter> all = new ArrayList<>(unqueued);
+        queues.values().forEach(all::addAll);
         for (Waiter waiter : all) {
             waiter.interruptCall();
             finish(waiter, Optional.empty(), context.closedException());
@@ -431,13 +431,13 @@ final class Waiters {
     }
 
     int size(String name) {
-        LinkedHashSet<Waiter> line = lines.get(name);
-        return line == null ? 0 : line.size();
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        return queue == null ? 0 : queue.size();
     }
 
     /** Describes the sizes of the collections, for leak tests. */
     @Override
     public String toString() {
-        return "lines " + lines.size() + ", others " + outsideLines.size();
+        return "lines " + queues.size() + ", others " + unqueued.size();
     }
 }

@@ -24,18 +24,18 @@ abstract class Workers {
     abstract Executor undos();
 
     /** Adds threads for the releases of a closing client. */
-    void widenUndos(int pending) {}
+    void addUndoThreads(int pending) {}
 
     /** Runs tasks that may block for any time: asynchronous acquires, callbacks and listeners. */
     abstract Executor waiting();
 
     /** Returns an executor that runs its tasks on the calling thread, while that thread waits. */
-    abstract Here here();
+    abstract CallerExecutor here();
 
     abstract void close();
 
     /** A thread that runs tasks while it waits for a result, so that its own call to the store needs no other thread. */
-    interface Here extends Executor {
+    interface CallerExecutor extends Executor {
         /** True if tasks run nowhere but in {@link #await}, on the thread that calls it. */
         boolean isCallingThread();
 
@@ -113,7 +113,7 @@ abstract class Workers {
         }
 
         @Override
-        void widenUndos(int pending) {
+        void addUndoThreads(int pending) {
             int threads = Math.min(MOST_UNDO_THREADS, pending / RELEASES_PER_THREAD);
             if (threads > undos.getCorePoolSize()) {
                 undos.setMaximumPoolSize(threads);
@@ -134,7 +134,7 @@ abstract class Workers {
         }
 
         @Override
-        Here here() {
+        CallerExecutor here() {
             return new Mailbox();
         }
 
@@ -147,7 +147,7 @@ abstract class Workers {
         }
     }
 
-    private static final class Mailbox implements Here {
+    private static final class Mailbox implements CallerExecutor {
         private final LinkedBlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
 
         /** An empty task, which makes {@link #await} check its future again. */
@@ -178,7 +178,7 @@ abstract class Workers {
         }
     }
 
-    private static final class Virtual extends Workers implements Workers.Here {
+    private static final class Virtual extends Workers implements Workers.CallerExecutor {
         private final VirtualTime time;
 
         Virtual(VirtualTime time) {
@@ -201,7 +201,7 @@ abstract class Workers {
         }
 
         @Override
-        Here here() {
+        CallerExecutor here() {
             return this;
         }
 

@@ -95,7 +95,7 @@ final class Actors extends Workers {
         }
     }
 
-    private static final class Mailbox implements Here {
+    private static final class Mailbox implements CallerExecutor {
         private final Queue<Runnable> tasks = new ArrayDeque<>();
         private final Actor actor;
 
@@ -177,7 +177,7 @@ final class Actors extends Workers {
     }
 
     @Override
-    Here here() {
+    CallerExecutor here() {
         return isActor() ? new Mailbox(current.get()) : events.here();
     }
 

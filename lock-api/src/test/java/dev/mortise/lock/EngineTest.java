@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 class EngineTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
     private static final Duration CALL_TIMEOUT = SimulatedClient.CALL_TIMEOUT;
-    private static final LeaseOptions TERMS = new LeaseOptions(LEASE, Nanos.FOREVER);
+    private static final LeaseOptions OPTIONS = new LeaseOptions(LEASE, Nanos.FOREVER);
     private static final String EMPTY = "holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0";
 
     private final VirtualTime world = new VirtualTime();
@@ -58,7 +58,7 @@ class EngineTest {
     }
 
     @AfterEach
-    void noRuleWasBrokenOnTheWay() {
+    void assertNoContractViolations() {
         logger.removeHandler(handler);
         logger.setUseParentHandlers(true);
         assertThat(a.faults).isEmpty();
@@ -66,7 +66,7 @@ class EngineTest {
     }
 
     private Lease acquire(SimulatedClient client) {
-        return take(client, TERMS);
+        return take(client, OPTIONS);
     }
 
     private Lease take(SimulatedClient client, LeaseOptions options) {
@@ -80,7 +80,7 @@ class EngineTest {
     }
 
     /** Releases without waiting for the store's response. */
-    private void letGo(Lease lease) {
+    private void releaseAsync(Lease lease) {
         CompletableFuture<Boolean> unused =
                 a.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
     }
@@ -100,7 +100,7 @@ class EngineTest {
     void deadlineCountsFromTheSend() {
         a.fates.add(Fate.REPLY_SLOW);
         long sent = world.nanoTime();
-        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", OPTIONS, 1);
         world.advance(CALL_TIMEOUT);
         Lease lease = future.join().orElseThrow();
         assertThat(holdOf(lease).end() - sent)
@@ -140,7 +140,7 @@ class EngineTest {
     // Renewal
 
     @Test
-    void renewedAtAThird() {
+    void leaseIsRenewedAfterAThird() {
         Lease lease = acquire(a);
         advance(990);
         assertThat(a.renewCalls).isZero();
@@ -156,7 +156,7 @@ class EngineTest {
     void renewalsAreBatched() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
-            leases.add(a.engine.acquireAsync("n" + i, TERMS, 1));
+            leases.add(a.engine.acquireAsync("n" + i, OPTIONS, 1));
             advance(1);
         }
         advance(6);
@@ -183,10 +183,10 @@ class EngineTest {
 
     /** A grant that a response omits is unknown, not lost, and does not delay the others. */
     @Test
-    void partialAnswer() {
+    void partialRenewalResponse() {
         List<CompletableFuture<Optional<Lease>>> leases = new ArrayList<>();
         for (int i = 0; i < 10; i++) {
-            leases.add(a.engine.acquireAsync("n" + i, TERMS, 1));
+            leases.add(a.engine.acquireAsync("n" + i, OPTIONS, 1));
         }
         advance(6);
         a.fates.add(Fate.PARTIAL);
@@ -202,7 +202,7 @@ class EngineTest {
             VirtualTime time = new VirtualTime();
             InMemoryBackend memory = new InMemoryBackend(time);
             SimulatedClient client = new SimulatedClient(0, time, memory);
-            CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", TERMS, 1);
+            CompletableFuture<Optional<Lease>> future = client.engine.acquireAsync("n", OPTIONS, 1);
             time.advance(Duration.ofMillis(6));
             Lease lease = future.join().orElseThrow();
             List<Long> told = new ArrayList<>();
@@ -256,7 +256,7 @@ class EngineTest {
     @Test
     void laterGrantRevokesTheEarlier() {
         Lease first = acquire(a);
-        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, LEASE.toNanos());
         store.evict("n");
         advance(1_100);
         assertThat(first.isHeld()).isFalse();
@@ -267,7 +267,7 @@ class EngineTest {
     @Test
     void outdatedGrant() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> slow = a.engine.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> slow = a.engine.acquireAsync("n", OPTIONS, 0);
         advance(10);
         store.evict("n");
         Lease later = acquire(a);
@@ -280,9 +280,9 @@ class EngineTest {
 
     @Test
     void secondGrantOfANameRevokesTheFirstBeforeItsRenewal() {
-        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", OPTIONS, 0);
         advance(1);
-        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, 0);
         advance(1);
         store.evict("n"); // Between the arrivals of the two requests.
         advance(4);
@@ -295,7 +295,7 @@ class EngineTest {
         Lease lease = acquire(a);
         a.stop(Duration.ofMinutes(1));
         world.advance(LEASE);
-        CompletableFuture<Optional<Lease>> unused = a.engine.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> unused = a.engine.acquireAsync("n", OPTIONS, 0);
         assertThat(lease.loss().map(Loss::reason)).contains(Loss.Reason.EXPIRED);
     }
 
@@ -330,7 +330,7 @@ class EngineTest {
     void renewalLeavesOutLeasesThatAreNotDue() {
         Lease due = acquire(a);
         advance(500);
-        CompletableFuture<Optional<Lease>> younger = a.engine.acquireAsync("younger", TERMS, 1);
+        CompletableFuture<Optional<Lease>> younger = a.engine.acquireAsync("younger", OPTIONS, 1);
         advance(510);
         assertThat(younger).isCompleted();
         assertThat(events(LockEvent.Kind.RENEWED)).extracting(LockEvent::name).containsExactly(due.name());
@@ -385,7 +385,7 @@ class EngineTest {
     @Test
     void unknownAcquireIsUndone() {
         a.fates.add(Fate.REPLY_LOST);
-        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", OPTIONS, 1);
         world.advance(CALL_TIMEOUT);
         assertThatThrownBy(future::join).hasCauseInstanceOf(LockStoreException.class);
         advance(6);
@@ -396,7 +396,7 @@ class EngineTest {
     @Test
     void requestThatArrivesAfterItsUndo() {
         a.fates.add(Fate.REQUEST_LATE);
-        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", OPTIONS, 1);
         advance(600);
         assertThat(future).isCompletedExceptionally();
         assertThat(store.holder("n")).as("the ghost").isPresent();
@@ -407,7 +407,7 @@ class EngineTest {
     }
 
     @Test
-    void undoIsRepeated() {
+    void undoIsRetriedUntilAcknowledged() {
         a.fates.addAll(List.of(Fate.REPLY_LOST, Fate.REQUEST_LOST, Fate.REFUSED, Fate.HUNG, Fate.NONSENSE, Fate.BUG));
         LeaseOptions longLease = new LeaseOptions(Duration.ofMinutes(5), Nanos.FOREVER);
         CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", longLease, 1);
@@ -433,7 +433,7 @@ class EngineTest {
 
     /** A failed release throws, ends the lease anyway, and is retried in the background. */
     @Test
-    void failedReleaseGoesOn() {
+    void failedReleaseIsRetried() {
         Lease lease = acquire(a);
         a.fates.add(Fate.REQUEST_LOST);
         assertThatThrownBy(lease::release)
@@ -470,16 +470,16 @@ class EngineTest {
 
     /** A thousand waiters for one name send as many requests as a single one, and are served in order. */
     @Test
-    void aThousandWaitersAreOne() {
+    void aThousandWaitersShareOneRequest() {
         Lease held = acquire(b);
         List<Integer> served = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
             int number = i;
             CompletableFuture<Void> unused = a.engine
-                    .acquireAsync("n", TERMS, Nanos.FOREVER)
+                    .acquireAsync("n", OPTIONS, Nanos.FOREVER)
                     .thenAccept(lease -> {
                         served.add(number);
-                        letGo(lease.orElseThrow());
+                        releaseAsync(lease.orElseThrow());
                     });
         }
         int before = a.calls;
@@ -493,13 +493,13 @@ class EngineTest {
 
     /** While this client holds the lock, its waiters send no requests to a store without a queue. */
     @Test
-    void ownHoldIsNotAskedFor() {
+    void noRequestWhileThisClientHoldsTheLock() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         int before = a.calls - a.renewCalls;
         world.advance(Duration.ofMinutes(1));
         assertThat(a.calls - a.renewCalls - before).isZero();
-        CompletableFuture<Optional<Lease>> attempt = a.engine.acquireAsync("n", TERMS, 0);
+        CompletableFuture<Optional<Lease>> attempt = a.engine.acquireAsync("n", OPTIONS, 0);
         advance(0);
         assertThat(attempt.join()).as("a try").isEmpty();
         assertThat(a.calls - a.renewCalls - before).isZero();
@@ -510,10 +510,10 @@ class EngineTest {
 
     /** A waiter retries by the end of the holder's lease, however long its back-off has grown. */
     @Test
-    void neverPastAKnownExpiry() {
+    void waiterRetriesByTheHoldersExpiry() {
         acquire(b);
         b.stop(Duration.ofDays(1)); // The holder never resumes.
-        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(2_990);
         assertThat(next).isNotDone();
         advance(20);
@@ -526,7 +526,7 @@ class EngineTest {
         Duration minute = Duration.ofMinutes(1);
         Claim held = Claim.of("n", "elsewhere", minute);
         store.acquire(held, Duration.ZERO);
-        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(5_000);
         int before = a.calls;
         advance(1_000);
@@ -546,10 +546,10 @@ class EngineTest {
 
     /** A waiter sends one last request when its patience ends. */
     @Test
-    void lastQuestionAtTheEnd() {
+    void lastRequestWhenPatienceEnds() {
         Lease held = acquire(b);
         CompletableFuture<Optional<Lease>> wait =
-                a.engine.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
+                a.engine.acquireAsync("n", OPTIONS, Duration.ofMillis(500).toNanos());
         advance(499);
         holdOf(held)
                 .finish(
@@ -563,7 +563,7 @@ class EngineTest {
         assertThat(wait.join()).isPresent();
 
         CompletableFuture<Optional<Lease>> vain =
-                b.engine.acquireAsync("n", TERMS, Duration.ofMillis(500).toNanos());
+                b.engine.acquireAsync("n", OPTIONS, Duration.ofMillis(500).toNanos());
         advance(500 + 4);
         assertThat(vain.join()).isEmpty();
     }
@@ -572,7 +572,7 @@ class EngineTest {
     @Test
     void futureCompletedByItsUser() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> cancelled = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> cancelled = a.engine.acquireAsync("n", OPTIONS, LEASE.toNanos());
         advance(100);
         assertThat(store.holder("n")).isPresent();
         cancelled.cancel(true);
@@ -581,8 +581,8 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
 
         Lease held = acquire(b);
-        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(1_000);
         first.complete(Optional.empty());
         held.close();
@@ -595,9 +595,9 @@ class EngineTest {
     void hungAcquire() {
         a.fates.add(Fate.HUNG);
         CompletableFuture<Optional<Lease>> hung =
-                a.engine.acquireAsync("n", TERMS, Duration.ofMillis(100).toNanos());
+                a.engine.acquireAsync("n", OPTIONS, Duration.ofMillis(100).toNanos());
         CompletableFuture<Optional<Lease>> next =
-                a.engine.acquireAsync("n", TERMS, Duration.ofSeconds(5).toNanos());
+                a.engine.acquireAsync("n", OPTIONS, Duration.ofSeconds(5).toNanos());
         advance(100 + 2 * CALL_TIMEOUT.toMillis());
         assertThat(hung).isCompletedExceptionally();
         advance(500);
@@ -609,7 +609,7 @@ class EngineTest {
     void stoppedDuringAnAcquire() {
         a.fates.add(Fate.REPLY_VERY_LATE);
         CompletableFuture<Optional<Lease>> wait =
-                a.engine.acquireAsync("n", TERMS, Duration.ofSeconds(1).toNanos());
+                a.engine.acquireAsync("n", OPTIONS, Duration.ofSeconds(1).toNanos());
         a.stop(Duration.ofMinutes(5));
         advance(Duration.ofMinutes(5).toMillis() + 500);
         assertThat(wait.join()).as("an answer, and not a failure").isEmpty();
@@ -619,8 +619,8 @@ class EngineTest {
     @Test
     void failureIsNotShared() {
         a.fates.add(Fate.REFUSED);
-        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
-        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", OPTIONS, LEASE.toNanos());
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, LEASE.toNanos());
         advance(20);
         assertThatThrownBy(first::join).hasCauseInstanceOf(LockStoreException.class);
         assertThat(second.join()).isPresent();
@@ -628,9 +628,9 @@ class EngineTest {
 
     /** A grant for another claim is a failure, and the acquire is undone. */
     @Test
-    void nonsenseIsAFailure() {
+    void invalidResponseIsAFailure() {
         a.fates.add(Fate.NONSENSE);
-        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> future = a.engine.acquireAsync("n", OPTIONS, 1);
         advance(10);
         assertThatThrownBy(future::join)
                 .hasCauseInstanceOf(LockStoreException.class)
@@ -643,15 +643,15 @@ class EngineTest {
 
     /** If the store supports it, a release also acquires for the next waiter, so the hand-off takes one call. */
     @Test
-    void passedOnInOneCall() {
+    void handOffInOneCall() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);
         int calls = a.calls;
         a.events.clear();
         long sent = world.nanoTime();
-        letGo(held);
+        releaseAsync(held);
         advance(5);
         Lease next = first.join().orElseThrow();
         assertThat(next.token()).isGreaterThan(held.token());
@@ -661,9 +661,9 @@ class EngineTest {
         assertThat(second).as("its own client holds the lock").isNotDone();
         assertThat(a.calls - calls).isEqualTo(1 + a.renewCalls);
         assertThat(kinds(a)).startsWith(LockEvent.Kind.RELEASED, LockEvent.Kind.ATTEMPT, LockEvent.Kind.ACQUIRED);
-        letGo(next);
+        releaseAsync(next);
         advance(5);
-        letGo(second.join().orElseThrow());
+        releaseAsync(second.join().orElseThrow());
         advance(5);
         assertThat(store.holder("n")).isEmpty();
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
@@ -671,9 +671,9 @@ class EngineTest {
 
     /** If the store cannot combine the two, the next waiter sends its own acquire. */
     @Test
-    void notPassedOn() {
+    void handOffInTwoCalls() {
         Lease held = acquire(b);
-        CompletableFuture<Optional<Lease>> next = b.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = b.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);
         int calls = b.calls;
         b.events.clear();
@@ -686,17 +686,17 @@ class EngineTest {
 
     /** Whatever fault hits the combined call, a waiter gets the lock, and no other claim stays in the store. */
     @Test
-    void passedOnWithoutAnAnswer() {
+    void handOffUnderEachFault() {
         for (Fate fate : Fate.values()) {
             VirtualTime time = new VirtualTime();
             InMemoryBackend backend = new InMemoryBackend(time);
             SimulatedClient client = new SimulatedClient(0, time, backend);
             Executor soon = task -> time.schedule(Duration.ZERO, task);
-            CompletableFuture<Optional<Lease>> acquired = client.engine.acquireAsync("n", TERMS, 1);
+            CompletableFuture<Optional<Lease>> acquired = client.engine.acquireAsync("n", OPTIONS, 1);
             time.advance(Duration.ofMillis(6));
             Lease held = acquired.join().orElseThrow();
-            CompletableFuture<Optional<Lease>> next = client.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
-            CompletableFuture<Optional<Lease>> last = client.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+            CompletableFuture<Optional<Lease>> next = client.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
+            CompletableFuture<Optional<Lease>> last = client.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
             time.advance(Duration.ofMillis(10));
             client.fates.add(fate);
             CompletableFuture<Boolean> unused = client.engine.release(holdOf(held), soon);
@@ -719,17 +719,17 @@ class EngineTest {
 
     /** If the waiter cancels while the combined call is in flight, its grant is released. */
     @Test
-    void passedOnToOneWhoIsGone() {
+    void handOffToACancelledWaiter() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> gone = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
-        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> gone = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);
         a.fates.add(Fate.REPLY_SLOW);
-        letGo(held);
+        releaseAsync(held);
         advance(10);
         gone.cancel(true);
         advance(LEASE.toMillis());
-        letGo(next.join().orElseThrow());
+        releaseAsync(next.join().orElseThrow());
         advance(10);
         assertThat(store.holder("n")).isEmpty();
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
@@ -737,13 +737,13 @@ class EngineTest {
 
     /** If the combined call finds another holder, the waiter keeps waiting. */
     @Test
-    void passedOnTooLate() {
+    void handOffFindsAnotherHolder() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);
         store.evict("n");
         Lease other = acquire(b);
-        letGo(held);
+        releaseAsync(held);
         advance(100);
         assertThat(held.loss()).isPresent();
         assertThat(next).isNotDone();
@@ -757,7 +757,7 @@ class EngineTest {
 
     /** A limited hold is lost at its limit, and then released. */
     @Test
-    void chosenEnd() {
+    void limitedHoldEndsAtItsLimit() {
         Lease bounded = take(a, new LeaseOptions(LEASE, Duration.ofMillis(8_500).toNanos()));
         advance(8_400);
         assertThat(bounded.isHeld()).isTrue();
@@ -779,7 +779,7 @@ class EngineTest {
     }
 
     @Test
-    void withoutRenewal() {
+    void holdOfOneLeaseIsNotRenewed() {
         Lease once = take(a, new LeaseOptions(LEASE, LEASE.toNanos()));
         advance(2_900);
         assertThat(once.isHeld()).isTrue();
@@ -835,14 +835,14 @@ class EngineTest {
     }
 
     private Optional<Lease> adopt(SimulatedClient client, String ticket) {
-        return client.engine.adopt(Ticket.parse(ticket), ticket, TERMS);
+        return client.engine.adopt(Ticket.parse(ticket), ticket, OPTIONS);
     }
 
     /** A ticket hands the lock to one heir, in any process, ahead of the waiters, with a larger token. */
     @Test
     void handOver() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> waiter = b.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> waiter = b.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         String ticket = detach(held);
         assertThat(held.isHeld()).isFalse();
         assertThatThrownBy(held::ensureHeld).hasMessageContaining("detached");
@@ -913,7 +913,7 @@ class EngineTest {
     @Test
     void close() {
         Lease held = acquire(a);
-        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         AtomicInteger disposed = new AtomicInteger();
         a.engine.close(disposed::incrementAndGet);
         a.engine.close(disposed::incrementAndGet);
@@ -922,7 +922,7 @@ class EngineTest {
         assertThat(held.isHeld()).isFalse();
         assertThatThrownBy(wait::join).hasCauseInstanceOf(IllegalStateException.class);
         assertThat(store.holder("n")).isEmpty();
-        assertThatThrownBy(() -> a.engine.acquireAsync("n", TERMS, 1)).hasMessageContaining("closed");
+        assertThatThrownBy(() -> a.engine.acquireAsync("n", OPTIONS, 1)).hasMessageContaining("closed");
     }
 
     /** Closing ends within the call timeout when the store is dead, also from within a callback. */
@@ -936,7 +936,7 @@ class EngineTest {
             closed.add(world.nanoTime() - start);
         });
         CompletableFuture<Void> other = a.engine
-                .acquireAsync("m", TERMS, 1)
+                .acquireAsync("m", OPTIONS, 1)
                 .thenAccept(lease -> lease.orElseThrow().onLoss(loss -> {}));
         advance(10);
         store.evict("n");
@@ -953,7 +953,7 @@ class EngineTest {
     @Test
     void grantedDuringClose() {
         a.fates.add(Fate.REPLY_SLOW);
-        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", TERMS, 1);
+        CompletableFuture<Optional<Lease>> wait = a.engine.acquireAsync("n", OPTIONS, 1);
         advance(100);
         a.engine.close(() -> {});
         advance(0);
@@ -966,8 +966,8 @@ class EngineTest {
     @Test
     void nothingGrows() {
         for (int i = 0; i < 1000; i++) {
-            CompletableFuture<Optional<Lease>> lease = a.engine.acquireAsync("n" + i, TERMS, 1);
-            CompletableFuture<Optional<Lease>> vain = b.engine.acquireAsync("n" + i, TERMS, 50_000_000);
+            CompletableFuture<Optional<Lease>> lease = a.engine.acquireAsync("n" + i, OPTIONS, 1);
+            CompletableFuture<Optional<Lease>> vain = b.engine.acquireAsync("n" + i, OPTIONS, 50_000_000);
             advance(6);
             lease.join().orElseThrow().close();
             advance(100);

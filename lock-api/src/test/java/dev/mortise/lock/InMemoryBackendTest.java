@@ -58,7 +58,7 @@ class InMemoryBackendTest {
     // Acquire
 
     @Test
-    void aFreeNameIsGrantedToItsClaimForTheLeaseAskedForFromNow() {
+    void freeNameIsGrantedForTheRequestedLease() {
         Claim claim = claim("a");
         Grant grant = grant(claim);
         assertThat(grant.claim()).isSameAs(claim);
@@ -68,7 +68,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void aHeldNameIsNotGrantedAndTheRestIsTold() {
+    void refusalReportsTheRemainingLease() {
         Grant unused = grant(claim("a"));
         time.advance(Duration.ofSeconds(4));
         Attempt attempt = store.acquire(claim("b"), Duration.ZERO);
@@ -78,7 +78,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void aHeldNameIsAnsweredAtOnceWhateverThePatience() {
+    void refusalIsImmediateWhateverThePatience() {
         Grant unused = grant(claim("a"));
         long before = time.nanoTime();
         assertThat(store.acquire(claim("b"), Duration.ofDays(1_000_000)).grant())
@@ -97,7 +97,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void theSameOwnerAgainGetsTheSameTokenAndTheFullLeaseFromThen() {
+    void repeatedAcquireKeepsTheTokenAndRestartsTheLease() {
         Grant first = grant(claim("a"));
         time.advance(Duration.ofSeconds(9));
         Grant again = grant(claim("a"));
@@ -118,7 +118,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void namesAreToldApartToTheLastBit() {
+    void namesAreComparedExactly() {
         List<String> names = List.of(
                 "a",
                 "A",
@@ -211,7 +211,7 @@ class InMemoryBackendTest {
 
     /** An ended grant does not keep the others in the batch from being renewed. */
     @Test
-    void manyAreRenewedEachByItself() {
+    void batchRenewsEachGrantIndependently() {
         Grant one = grant(Claim.of("one", "a", LEASE));
         Grant two = grant(Claim.of("two", "a", LEASE.dividedBy(2)));
         Grant three = grant(Claim.of("three", "a", LEASE));
@@ -243,7 +243,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void aReleaseAfterTheEndEndedNothing() {
+    void releaseAfterExpiryReturnsFalse() {
         Grant grant = grant(claim("a"));
         time.advance(LEASE);
         assertThat(store.release(grant.claim())).isFalse();
@@ -268,7 +268,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void adoptingAgainIsTheSameTokenWithTheLeaseAnew() {
+    void repeatedAdoptKeepsTheTokenAndRestartsTheLease() {
         Grant held = grant(claim("a"));
         Grant first = store.adopt(held, claim("h")).orElseThrow();
         time.advance(Duration.ofSeconds(9));
@@ -296,7 +296,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void theFormerOwnerNoLongerTouchesWhatWasAdopted() {
+    void formerOwnerCannotAffectAnAdoptedClaim() {
         Grant held = grant(claim("a"));
         Grant adopted = store.adopt(held, claim("h")).orElseThrow();
         assertThat(store.renew(List.of(held)).ended()).containsExactly(held);
@@ -306,7 +306,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void whatHasEndedCannotBeAdopted() {
+    void endedClaimCannotBeAdopted() {
         Grant expired = grant(claim("a"));
         time.advance(LEASE);
         assertThat(store.adopt(expired, claim("h"))).isEmpty();
@@ -357,7 +357,7 @@ class InMemoryBackendTest {
     }
 
     @Test
-    void theHolderIsToldWithOwnerTokenAndRest() {
+    void holderHasOwnerTokenAndRemainingTime() {
         assertThat(store.holder("n")).isEmpty();
         Grant grant = grant(claim("a"));
         time.advance(Duration.ofSeconds(3));
@@ -404,7 +404,7 @@ class InMemoryBackendTest {
      * larger than all earlier ones, and only the holder's renewal succeeds.
      */
     @Property(tries = 300)
-    void noTwoOwnersCountOnANameAndTokensOnlyGrow(@ForAll Random random) {
+    void oneLiveOwnerPerNameAndGrowingTokens(@ForAll Random random) {
         Map<Claim, Grant> counted = new HashMap<>();
         List<Grant> all = new ArrayList<>();
         Map<String, Long> largest = new HashMap<>();

@@ -61,7 +61,7 @@ class LockClientOptionsTest {
     // Defaults and options
 
     @Test
-    void unlessToldTheLeaseIsThirtySecondsAndTheCallTimeoutThree() {
+    void defaultLeaseIsThirtySecondsAndCallTimeoutThree() {
         try (LockClient client = LockClient.connect("quorum://h")) {
             assertThat(client.lease()).isEqualTo(Duration.ofSeconds(30));
         }
@@ -70,7 +70,7 @@ class LockClientOptionsTest {
 
     @ParameterizedTest
     @CsvSource({"12s,PT3S", "1h,PT3S", "8s,PT2S", "100ms,PT0.025S"})
-    void unlessToldTheCallTimeoutIsAtMostAQuarterOfTheLease(String lease, Duration timeout) {
+    void defaultCallTimeoutIsAtMostAQuarterOfTheLease(String lease, Duration timeout) {
         assertThat(callTimeout("quorum://h?lease=" + lease, Map.of())).isEqualTo(timeout);
     }
 
@@ -95,7 +95,7 @@ class LockClientOptionsTest {
     }
 
     @Test
-    void whatTheBuilderIsToldLastCounts() throws InterruptedException {
+    void builderOverridesTheUri() throws InterruptedException {
         try (LockClient client = LockClient.builder("quorum://h?lease=1m&label=uri", Map.of())
                 .lease(Duration.ofMinutes(2))
                 .label("builder")
@@ -110,13 +110,13 @@ class LockClientOptionsTest {
     }
 
     @Test
-    void anUnknownSchemeIsRefusedWithThoseFoundAndTheModuleToAdd() {
+    void unknownSchemeListsTheKnownOnesAndTheModuleToAdd() {
         assertRefused(
                 "redis://h", Map.of(), "redis", "found: best-effort, consensus, database, quorum", "add the module");
     }
 
     @Test
-    void anUnknownOptionIsRefusedWithThoseKnown() {
+    void unknownOptionListsTheKnownOnes() {
         assertRefused(
                 "quorum://h?tsl=true",
                 Map.of(),
@@ -154,14 +154,14 @@ class LockClientOptionsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"", "30", "-1s", "1,5s", "forever", "999999999999999999d"})
-    void whatIsNoDurationIsRefusedBeforeTheStoreIsOpened(String text) {
+    void invalidDurationIsRejectedBeforeConnecting(String text) {
         assertRefused("quorum://h", Map.of("lease", text), "option lease must be a duration");
         assertRefused("quorum://h", Map.of("call-timeout", text), "option call-timeout must be a duration");
         assertThat(TestProviders.OPENED).isEmpty();
     }
 
     @Test
-    void aLeaseOrCallTimeoutOfNothingIsRefusedBeforeTheStoreIsOpened() {
+    void zeroLeaseOrCallTimeoutIsRejectedBeforeConnecting() {
         assertRefused("quorum://h?lease=0ms", Map.of(), "lease must be positive");
         assertRefused("quorum://h?call-timeout=0d", Map.of(), "call-timeout must be positive");
         assertThat(TestProviders.OPENED).isEmpty();
@@ -235,7 +235,7 @@ class LockClientOptionsTest {
     }
 
     @Test
-    void enormousPatienceAndHoldsAreTaken() throws InterruptedException {
+    void hugePatienceAndHoldLimitAreAccepted() throws InterruptedException {
         try (LockClient client = builder().build()) {
             DistributedLock lock = client.lock("n").holdAtMost(EVER);
             try (Lease lease = lock.tryAcquire(EVER).orElseThrow()) {
@@ -254,7 +254,7 @@ class LockClientOptionsTest {
     }
 
     @Test
-    void aLeaseIsRaisedAndRoundedUpToWhatTheStoreKnows() {
+    void leaseIsRaisedToTheMinimumAndRoundedUp() {
         try (LockClient client = builder()
                 .lease(Duration.ofNanos(1_000_000_001))
                 .callTimeout(Duration.ofMillis(1))
@@ -277,7 +277,7 @@ class LockClientOptionsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"a", "host:1", "a/b", "!\"#$%&'()*+,-./:;<=>?@[]^_`{|}"})
-    void aLabelIsThePartOfTheOwnerThatPeopleKnow(String label) throws InterruptedException {
+    void labelIsThePrefixOfTheOwner(String label) throws InterruptedException {
         try (LockClient client = builder().label(label).build();
                 Lease lease = client.lock("n").acquire()) {
             assertThat(lease.isHeld()).isTrue();
@@ -309,7 +309,7 @@ class LockClientOptionsTest {
     }
 
     @Test
-    void unlessToldTheLabelIsHostAndProcess() throws InterruptedException {
+    void defaultLabelIsHostAndProcess() throws InterruptedException {
         try (LockClient client = builder().label("").build();
                 Lease lease = client.lock("n").acquire()) {
             assertThat(lease.isHeld()).isTrue();
@@ -366,7 +366,7 @@ class LockClientOptionsTest {
 
     @ParameterizedTest
     @MethodSource("badNames")
-    void whatIsNoNameIsRefused(String name) {
+    void invalidNameIsRejected(String name) {
         try (LockClient client = builder().build()) {
             assertThatThrownBy(() -> client.lock(name))
                     .isInstanceOf(IllegalArgumentException.class)
@@ -377,7 +377,7 @@ class LockClientOptionsTest {
 
     /** Names that differ in letter case or Unicode normalization are different locks. */
     @Test
-    void namesAreToldApartToTheLastBit() throws InterruptedException {
+    void namesAreComparedExactly() throws InterruptedException {
         List<String> names = List.of("lock", "Lock", "LOCK", "lock ", "é", "e\u0301", "É", "ß", "ss", "a", "a\u0000");
         try (LockClient client = builder().build()) {
             List<Lease> leases = new ArrayList<>();

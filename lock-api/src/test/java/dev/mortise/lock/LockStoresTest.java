@@ -83,7 +83,7 @@ class LockStoresTest {
     }
 
     @Property(tries = 200)
-    void theOrderDecidesOnlyBetweenStoresAlike(
+    void orderDecidesOnlyBetweenEqualStores(
             @ForAll("strengths") List<Consistency> given, @ForAll Stakes stakes, @ForAll Random random) {
         List<String> uris = new ArrayList<>();
         given.stream().distinct().forEach(c -> uris.add(uri(c, 0)));
@@ -102,7 +102,7 @@ class LockStoresTest {
 
     @ParameterizedTest
     @EnumSource(Stakes.class)
-    void theChoiceIsTheSameAgainAndTheClientToo(Stakes stakes) {
+    void repeatedChoiceReturnsTheSameClient(Stakes stakes) {
         try (LockStores stores = of("consensus://c", "quorum://q", "best-effort://b", "database://d")) {
             assertThat(stores.at(stakes)).isSameAs(stores.at(stakes));
             assertThat(TestProviders.OPENED).hasSize(1);
@@ -110,14 +110,14 @@ class LockStoresTest {
     }
 
     @Test
-    void oneStoreServesAllStakesThatItSuffices() {
+    void oneStrongStoreServesAllStakes() {
         try (LockStores stores = of("consensus://c")) {
             assertThat(stores.at(Stakes.LOW)).isSameAs(stores.at(Stakes.HIGH)).isSameAs(stores.at(Stakes.MEDIUM));
         }
     }
 
     @Test
-    void nothingIsConnectedToBeforeItIsWanted() {
+    void storeIsConnectedOnlyWhenChosen() {
         try (LockStores stores = of("consensus://down", "quorum://q")) {
             assertThat(TestProviders.OPENED).isEmpty();
             assertThat(stores.at(Stakes.LOW)).hasToString("locks in quorum://q");
@@ -212,7 +212,7 @@ class LockStoresTest {
     }
 
     @Test
-    void closingClosesAllAlsoWhenOneFails() {
+    void closeClosesEveryClientEvenIfOneFails() {
         LockStores stores = of("best-effort://sticky", "quorum://sticky", "consensus://c");
         for (Stakes stakes : Stakes.values()) {
             assertThat(stores.at(stakes)).isNotNull();

@@ -24,7 +24,7 @@ class PermitProperties extends VirtualTimeProperty {
     }
 
     @Property(tries = 30, seed = "1")
-    void exactlyNCanBeHeldAndThoseOfTheDeadReturn(@ForAll("seeds") long seed) {
+    void exactlyNAreHeldAndPermitsOfCrashedHoldersReturn(@ForAll("seeds") long seed) {
         simulate(seed, (client, count) -> client.permits("p", count).acquire());
     }
 

@@ -40,7 +40,7 @@ final class RecipeWorld implements AutoCloseable {
     RecipeWorld(long seed) {
         random = new SplittableRandom(seed);
         for (int i = 0; i < CLIENTS; i++) {
-            clients.add(LockClient.builder(link(i))
+            clients.add(LockClient.builder(backendOf(i))
                     .time(time)
                     .workers(actors)
                     .lease(Duration.ofMillis(LEASE_MILLIS))
@@ -49,7 +49,7 @@ final class RecipeWorld implements AutoCloseable {
         }
     }
 
-    private LockBackend link(int client) {
+    private LockBackend backendOf(int client) {
         return (LockBackend) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {LockBackend.class}, (proxy, method, arguments) -> {
                     if (LOCAL.contains(method.getName())) {

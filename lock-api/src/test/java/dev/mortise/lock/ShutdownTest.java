@@ -41,7 +41,7 @@ class ShutdownTest {
     }
 
     @Test
-    void holderIsToldBeforeTheRelease() throws Exception {
+    void holderIsNotifiedBeforeTheRelease() throws Exception {
         LockClient client = client(ofSeconds(600));
         Lease lease = client.lock("a").acquire();
         AtomicBoolean heldInCallback = new AtomicBoolean();

@@ -116,7 +116,7 @@ final class SimulatedClient {
         }
     }
 
-    private final class OneThread extends Workers implements Workers.Here {
+    private final class OneThread extends Workers implements Workers.CallerExecutor {
         @Override
         Executor renewals() {
             return this;
@@ -133,7 +133,7 @@ final class SimulatedClient {
         }
 
         @Override
-        Here here() {
+        CallerExecutor here() {
             return this;
         }
 
@@ -175,57 +175,57 @@ final class SimulatedClient {
                 Supplier<T> nonsense,
                 UnaryOperator<T> part,
                 Consumer<Runnable> onReply,
-                Gateway.Answer<T> done) {
+                Gateway.Callback<T> done) {
             Fate fate = next();
             long timeout = CALL_TIMEOUT.toNanos();
             LockStoreException unknown = new LockStoreException("sim", "no answer", "wait", true, null);
             if (fate == null) {
                 after(ONE_WAY, () -> {
                     T answer = effect.get();
-                    reply(ONE_WAY, onReply, () -> done.come(answer, null));
+                    reply(ONE_WAY, onReply, () -> done.accept(answer, null));
                 });
                 return;
             }
             switch (fate) {
-                case REQUEST_LOST -> reply(timeout, onReply, () -> done.come(null, unknown));
+                case REQUEST_LOST -> reply(timeout, onReply, () -> done.accept(null, unknown));
                 case REPLY_LOST -> {
                     after(ONE_WAY, () -> ignore(effect.get()));
-                    reply(timeout, onReply, () -> done.come(null, unknown));
+                    reply(timeout, onReply, () -> done.accept(null, unknown));
                 }
                 case REQUEST_LATE -> {
                     after(timeout + timeout / 2, () -> ignore(effect.get()));
-                    reply(timeout, onReply, () -> done.come(null, unknown));
+                    reply(timeout, onReply, () -> done.accept(null, unknown));
                 }
                 case REPLY_SLOW ->
                     after(ONE_WAY, () -> {
                         T answer = effect.get();
-                        reply(timeout - 2 * ONE_WAY, onReply, () -> done.come(answer, null));
+                        reply(timeout - 2 * ONE_WAY, onReply, () -> done.accept(answer, null));
                     });
                 case REPLY_VERY_LATE ->
                     after(5 * timeout, () -> {
                         T answer = effect.get();
-                        reply(5 * timeout, onReply, () -> done.come(answer, null));
+                        reply(5 * timeout, onReply, () -> done.accept(answer, null));
                     });
                 case HUNG -> after(ONE_WAY, () -> ignore(effect.get()));
                 case REFUSED ->
                     reply(
                             ONE_WAY,
                             onReply,
-                            () -> done.come(null, new LockStoreException("sim", "refused", "start it", false, null)));
+                            () -> done.accept(null, new LockStoreException("sim", "refused", "start it", false, null)));
                 case BUG ->
                     after(ONE_WAY, () -> {
                         ignore(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.come(null, new AssertionError("a bug of the backend")));
+                        reply(ONE_WAY, onReply, () -> done.accept(null, new AssertionError("a bug of the backend")));
                     });
                 case NONSENSE ->
                     after(ONE_WAY, () -> {
                         ignore(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.come(nonsense.get(), null));
+                        reply(ONE_WAY, onReply, () -> done.accept(nonsense.get(), null));
                     });
                 case PARTIAL ->
                     after(ONE_WAY, () -> {
                         T answer = part.apply(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.come(answer, null));
+                        reply(ONE_WAY, onReply, () -> done.accept(answer, null));
                     });
             }
         }
@@ -235,7 +235,7 @@ final class SimulatedClient {
         }
 
         @Override
-        public Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done) {
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
             long sent = world.nanoTime();
             if (!acquired.add(claim.owner())) {
                 faults.add("owner used for two attempts: " + claim);
@@ -285,7 +285,7 @@ final class SimulatedClient {
         }
 
         @Override
-        public void renew(List<Grant> grants, Executor on, Answer<Renewal> done) {
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
             long sent = world.nanoTime();
             renewCalls++;
             for (Grant grant : grants) {
@@ -325,14 +325,14 @@ final class SimulatedClient {
         }
 
         @Override
-        public void release(Claim claim, Executor on, Answer<Boolean> done) {
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
             released.add(claim.owner());
             call(() -> store.release(claim), () -> null, live -> live, Runnable::run, done);
         }
 
         /** Even-numbered clients combine the release and the acquire in one message; the others only release. */
         @Override
-        public void release(Claim claim, Claim next, Executor on, Passed done) {
+        public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
             if (number % 2 == 1) {
                 Gateway.super.release(claim, next, on, done);
                 return;
@@ -356,11 +356,11 @@ final class SimulatedClient {
                     live -> live,
                     Runnable::run,
                     (live, error) ->
-                            done.come(live, error != null || attempt.isEmpty() ? null : attempt.get(0), error));
+                            done.accept(live, error != null || attempt.isEmpty() ? null : attempt.get(0), error));
         }
 
         @Override
-        public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
             long sent = world.nanoTime();
             call(
                     () -> {

@@ -117,7 +117,7 @@ class TicketTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"A", "AA", "AAAA", "=", "==", " ", "\n", "&x=y", "."})
-    void aTicketWithSomethingBehindItIsRefused(String more) {
+    void ticketWithTrailingTextIsRejected(String more) {
         assertThatThrownBy(() -> Ticket.parse(TICKET + more))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage("ticket is damaged");
@@ -125,7 +125,7 @@ class TicketTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"", "m", "m1", "m2.", "m0.", "M1.", " m1.", "redis://host", "n1.AAAA"})
-    void aTicketOfAnotherVersionIsRefusedWithTheOneKnown(String start) {
+    void ticketOfAnotherVersionNamesTheSupportedOne(String start) {
         assertThatThrownBy(() -> Ticket.parse(start + TICKET.toString().substring(3)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("version")
@@ -145,7 +145,7 @@ class TicketTest {
 
     /** Covers an invalid name, owner, token and lease. */
     @Test
-    void aTicketOfNothingIsRefused() {
+    void ticketWithAnInvalidFieldIsRejected() {
         for (Ticket bad : new Ticket[] {
             new Ticket("", "o", 1, Duration.ofSeconds(1)),
             new Ticket("x".repeat(513), "o", 1, Duration.ofSeconds(1)),

@@ -159,7 +159,7 @@ public abstract class TlsSuite {
     }
 
     @Test
-    final void aClientShowsItsCertificateWhereItIsAskedFor() throws Exception {
+    final void clientPresentsItsCertificateWhenRequired() throws Exception {
         assertLocks("localhost:" + strictPort, "trust", ca(), "identity", identity("client"));
     }
 
@@ -177,25 +177,25 @@ public abstract class TlsSuite {
     }
 
     @Test
-    final void aClientWithoutItsCertificateIsTold() {
+    final void missingClientCertificateIsExplained() {
         refusal("localhost:" + strictPort, true, "trust", ca()).contains("client certificate", "identity=");
         refusal("localhost:" + strictPort, true, "trust", ca(), "identity", identity("other-client"))
                 .contains("identity=");
     }
 
     @Test
-    final void aPlainClientAtATlsPortIsTold() {
+    final void plainClientAtATlsPortGetsAdvice() {
         refusal("localhost:" + port, false).contains(advice(true));
         refusal("localhost:" + strictPort, false).contains(advice(true));
     }
 
     @Test
-    final void aTlsClientAtAPlainPortIsTold() {
+    final void tlsClientAtAPlainPortGetsAdvice() {
         refusal("localhost:" + startPlainServer(), true, "trust", ca()).contains("TLS", advice(false));
     }
 
     @Test
-    final void filesThatAreNotWhatTheyShouldBeAreNamed() throws IOException {
+    final void invalidFilesAreNamed() throws IOException {
         Path none = folder.resolve("none.pem");
         Path empty = Files.writeString(folder.resolve("empty.pem"), "");
         Path text = Files.writeString(folder.resolve("text.pem"), "-----BEGIN CERTIFICATE-----\nsecretsecret\n");

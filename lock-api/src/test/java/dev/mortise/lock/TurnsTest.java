@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 /** Tests when one claim may serve several leases of a client in turn, and how many requests that takes. */
 class TurnsTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
-    private static final LeaseOptions TERMS = new LeaseOptions(LEASE, Nanos.FOREVER);
+    private static final LeaseOptions OPTIONS = new LeaseOptions(LEASE, Nanos.FOREVER);
     private static final String EMPTY = "holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0";
 
     private final VirtualTime world = new VirtualTime();
@@ -44,7 +44,7 @@ class TurnsTest {
     private final SimulatedClient b = new SimulatedClient(1, world, store);
 
     @AfterEach
-    void noRuleWasBrokenOnTheWay() {
+    void assertNoContractViolations() {
         assertThat(a.faults).isEmpty();
         assertThat(b.faults).isEmpty();
     }
@@ -53,18 +53,18 @@ class TurnsTest {
         world.advance(Duration.ofMillis(millis));
     }
 
-    private CompletableFuture<Optional<Lease>> ask(SimulatedClient client, LeaseOptions options) {
+    private CompletableFuture<Optional<Lease>> acquire(SimulatedClient client, LeaseOptions options) {
         return client.engine.acquireAsync("n", options, Nanos.FOREVER);
     }
 
-    private CompletableFuture<Boolean> letGo(SimulatedClient client, Lease lease) {
+    private CompletableFuture<Boolean> releaseAsync(SimulatedClient client, Lease lease) {
         return client.engine.release(holdOf(lease), task -> world.schedule(Duration.ZERO, task));
     }
 
     /** Releases, and gives the next waiter time to get the lock, with a request if it needs one. */
     private void release(SimulatedClient client, Lease lease) {
         assertThat(lease.isHeld()).isTrue();
-        CompletableFuture<Boolean> done = letGo(client, lease);
+        CompletableFuture<Boolean> done = releaseAsync(client, lease);
         advance(10);
         assertThat(done.join()).isTrue();
     }
@@ -72,26 +72,26 @@ class TurnsTest {
     /** Releases, and asserts that the next waiter gets a turn without a request. */
     private void passOn(Lease lease) {
         int calls = a.calls;
-        assertThat(letGo(a, lease)).isCompletedWithValue(true);
+        assertThat(releaseAsync(a, lease)).isCompletedWithValue(true);
         advance(0);
         assertThat(a.calls).isEqualTo(calls);
     }
 
     /** Returns waiters of one client. The first holds a claim that was sent while all of them were waiting. */
-    private List<CompletableFuture<Optional<Lease>>> line(SimulatedClient client, LeaseOptions... options) {
-        CompletableFuture<Optional<Lease>> before = ask(client, TERMS);
+    private List<CompletableFuture<Optional<Lease>>> queue(SimulatedClient client, LeaseOptions... options) {
+        CompletableFuture<Optional<Lease>> before = acquire(client, OPTIONS);
         advance(10);
-        List<CompletableFuture<Optional<Lease>>> line = new ArrayList<>();
+        List<CompletableFuture<Optional<Lease>>> queue = new ArrayList<>();
         for (LeaseOptions each : options) {
-            line.add(ask(client, each));
+            queue.add(acquire(client, each));
         }
         release(client, before.join().orElseThrow());
-        assertThat(line.get(0)).isDone();
-        return line;
+        assertThat(queue.get(0)).isDone();
+        return queue;
     }
 
     private static LeaseOptions[] all(int many) {
-        return Collections.nCopies(many, TERMS).toArray(LeaseOptions[]::new);
+        return Collections.nCopies(many, OPTIONS).toArray(LeaseOptions[]::new);
     }
 
     private static Lease lease(CompletableFuture<Optional<Lease>> of) {
@@ -114,13 +114,13 @@ class TurnsTest {
     @Test
     void fourLeasesToAClaim() {
         for (SimulatedClient client : List.of(a, b)) {
-            List<CompletableFuture<Optional<Lease>>> line = line(client, all(12));
+            List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(12));
             int calls = client.calls;
             List<Lease> served = new ArrayList<>();
             for (int i = 0; i < 12; i++) {
-                Lease lease = lease(line.get(i));
+                Lease lease = lease(queue.get(i));
                 served.add(lease);
-                assertThat(line.stream().filter(CompletableFuture::isDone))
+                assertThat(queue.stream().filter(CompletableFuture::isDone))
                         .as("in order")
                         .hasSize(i + 1);
                 assertThat(served.stream().filter(Lease::isHeld)).containsExactly(lease);
@@ -143,12 +143,12 @@ class TurnsTest {
     /** A lease that has passed its claim on behaves like any released lease. */
     @Test
     void handleOfAnEarlierTurn() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        Lease first = lease(line.get(0));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        Lease first = lease(queue.get(0));
         List<Loss> losses = new ArrayList<>();
         first.onLoss(losses::add);
         passOn(first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertThat(first.isHeld()).isFalse();
         assertThat(first.remaining()).isZero();
         assertThatThrownBy(first::ensureHeld)
@@ -168,13 +168,13 @@ class TurnsTest {
 
     /** The next turn gets the remaining time of the confirmed lease, and is renewed as usual. */
     @Test
-    void whatIsLeftIsWhatWasConfirmed() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        Lease first = lease(line.get(0));
+    void turnGetsTheRemainingLease() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        Lease first = lease(queue.get(0));
         advance(50);
         long end = holdOf(first).end();
         release(a, first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertThat(holdOf(second).end()).isEqualTo(end);
         assertThat(second.remaining()).isEqualTo(Duration.ofNanos(end - world.nanoTime()));
         int renewals = a.renewCalls;
@@ -189,12 +189,12 @@ class TurnsTest {
     /** Listeners get events for each turn, with its own token, and no ATTEMPT because no request is sent. */
     @Test
     void events() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        Lease first = lease(line.get(0));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        Lease first = lease(queue.get(0));
         advance(30);
         a.events.clear();
         release(a, first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertThat(a.events.stream().map(LockEvent::kind))
                 .containsExactly(LockEvent.Kind.RELEASED, LockEvent.Kind.ACQUIRED);
         LockEvent released = a.events.get(0);
@@ -209,21 +209,21 @@ class TurnsTest {
 
     /** The limit of a hold counts from the start of its own turn, and the claim is renewed to cover it. */
     @Test
-    void holdAtMostCountsAnew() {
+    void holdLimitCountsFromTheTurn() {
         LeaseOptions bounded = new LeaseOptions(LEASE, LEASE.toNanos());
-        List<CompletableFuture<Optional<Lease>>> line =
-                line(a, bounded, bounded, new LeaseOptions(LEASE, 500_000_000L));
-        Lease first = lease(line.get(0));
+        List<CompletableFuture<Optional<Lease>>> queue =
+                queue(a, bounded, bounded, new LeaseOptions(LEASE, 500_000_000L));
+        Lease first = lease(queue.get(0));
         advance(80);
         release(a, first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertThat(owner(second)).isEqualTo(owner(first));
         advance(2_960);
         assertThat(second.isHeld()).as("as long as it may").isTrue();
         assertThat(a.renewCalls).isPositive();
         advance(100);
         assertThat(second.isHeld()).isFalse();
-        Lease third = lease(line.get(2));
+        Lease third = lease(queue.get(2));
         advance(400);
         assertThat(third.isHeld()).isTrue();
         advance(100);
@@ -251,19 +251,19 @@ class TurnsTest {
      * it.
      */
     @Test
-    void notForThoseWhoCameLater() {
-        CompletableFuture<Optional<Lease>> first = ask(a, TERMS);
-        CompletableFuture<Optional<Lease>> second = ask(a, TERMS);
+    void noTurnForALaterWaiter() {
+        CompletableFuture<Optional<Lease>> first = acquire(a, OPTIONS);
+        CompletableFuture<Optional<Lease>> second = acquire(a, OPTIONS);
         advance(10);
         release(a, lease(first));
         assertNoTurn(lease(first), lease(second));
         // The case that the rule prevents: the claim is lost, another client gets a newer one, and then a third waiter
         // arrives.
         store.evict("n");
-        CompletableFuture<Optional<Lease>> other = ask(b, TERMS);
+        CompletableFuture<Optional<Lease>> other = acquire(b, OPTIONS);
         advance(10);
-        CompletableFuture<Optional<Lease>> third = ask(a, TERMS);
-        CompletableFuture<Boolean> released = letGo(a, lease(second));
+        CompletableFuture<Optional<Lease>> third = acquire(a, OPTIONS);
+        CompletableFuture<Boolean> released = releaseAsync(a, lease(second));
         release(b, lease(other));
         advance(1_000);
         assertThat(released.join()).isFalse();
@@ -274,13 +274,13 @@ class TurnsTest {
 
     /** Turns begin within 100 ms of the grant, so other clients wait at most that long plus one hold. */
     @Test
-    void notLongAfterTheGrant() {
+    void noTurnLongAfterTheGrant() {
         for (int held : new int[] {99, 100}) {
-            List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-            Lease first = lease(line.get(0));
+            List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+            Lease first = lease(queue.get(0));
             world.advance(Duration.ofNanos(holdOf(first).acquiredAt() + held * 1_000_000L - world.nanoTime()));
             release(a, first);
-            Lease second = lease(line.get(1));
+            Lease second = lease(queue.get(1));
             if (held < 100) {
                 assertTurn(first, second);
             } else {
@@ -293,15 +293,15 @@ class TurnsTest {
 
     /** A turn that began when a renewal is due would start with too little of the lease. */
     @Test
-    void notWhenARenewalIsDue() {
+    void noTurnWhenARenewalIsDue() {
         Duration shortLease = Duration.ofMillis(300);
         LeaseOptions options = new LeaseOptions(shortLease, Nanos.FOREVER);
         for (int used : new int[] {89, 90}) {
-            List<CompletableFuture<Optional<Lease>>> line = line(a, options, options);
-            Lease first = lease(line.get(0));
+            List<CompletableFuture<Optional<Lease>>> queue = queue(a, options, options);
+            Lease first = lease(queue.get(0));
             world.advance(Duration.ofNanos(holdOf(first).grant().since() + used * 1_000_000L - world.nanoTime()));
             release(a, first);
-            Lease second = lease(line.get(1));
+            Lease second = lease(queue.get(1));
             if (used < 90) {
                 assertTurn(first, second);
             } else {
@@ -314,47 +314,47 @@ class TurnsTest {
 
     /** The response to a renewal belongs to the lease that it was sent for. */
     @Test
-    void notWhileARenewalIsUnderWay() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        Lease first = lease(line.get(0));
+    void noTurnDuringARenewal() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        Lease first = lease(queue.get(0));
         world.schedule(Duration.ofMillis(1), () -> {
-            CompletableFuture<Boolean> unused = letGo(a, first);
+            CompletableFuture<Boolean> unused = releaseAsync(a, first);
         });
         assertThatThrownBy(first::detach)
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessageContaining("released");
         advance(10);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertNoTurn(first, second);
         release(a, second);
         nothingIsLeft(a);
     }
 
     @Test
-    void notAfterARenewalWithoutAnAnswer() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        Lease first = lease(line.get(0));
+    void noTurnAfterAFailedRenewal() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        Lease first = lease(queue.get(0));
         a.fates.add(Fate.REFUSED);
         assertThatThrownBy(first::detach).isInstanceOf(LockStoreException.class);
         release(a, first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertNoTurn(first, second);
         release(a, second);
         nothingIsLeft(a);
     }
 
     @Test
-    void notForAnotherLength() {
+    void noTurnForAnotherLeaseLength() {
         LeaseOptions longer = new LeaseOptions(LEASE.multipliedBy(2), Nanos.FOREVER);
-        List<CompletableFuture<Optional<Lease>>> line = line(a, TERMS, longer, longer, TERMS);
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, OPTIONS, longer, longer, OPTIONS);
         for (int i = 0; i < 4; i++) {
-            Lease lease = lease(line.get(i));
+            Lease lease = lease(queue.get(i));
             assertThat(holdOf(lease).grant().lease()).isEqualTo(LEASE.multipliedBy(i == 1 || i == 2 ? 2 : 1));
             if (i > 0) {
                 if (i == 2) {
-                    assertTurn(lease(line.get(i - 1)), lease);
+                    assertTurn(lease(queue.get(i - 1)), lease);
                 } else {
-                    assertNoTurn(lease(line.get(i - 1)), lease);
+                    assertNoTurn(lease(queue.get(i - 1)), lease);
                 }
             }
             release(a, lease);
@@ -364,11 +364,11 @@ class TurnsTest {
 
     /** With {@code claimPerLease}, each lease has its own claim and that claim's token. */
     @Test
-    void notWhereClaimsAreCompared() {
+    void noTurnWithClaimPerLease() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, true));
-        List<CompletableFuture<Optional<Lease>>> line = line(client, all(8));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(8));
         for (int i = 0; i < 8; i++) {
-            Lease lease = lease(line.get(i));
+            Lease lease = lease(queue.get(i));
             assertThat(lease.token())
                     .isEqualTo(store.holder("n").orElseThrow().token())
                     .isEqualTo(i + 2);
@@ -385,19 +385,19 @@ class TurnsTest {
      * release, that waiter has joined the store's queue.
      */
     @Test
-    void aReleaseThatComesSoonAsksForTheNextClaim() {
+    void earlyReleaseAcquiresForTheNextWaiter() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, true));
-        List<CompletableFuture<Optional<Lease>>> line = line(client, all(4));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(4));
         int calls = client.calls;
         for (int i = 0; i < 2; i++) {
-            release(client, lease(line.get(i)));
-            assertThat(owner(lease(line.get(i + 1)))).isNotEqualTo(owner(lease(line.get(i))));
+            release(client, lease(queue.get(i)));
+            assertThat(owner(lease(queue.get(i + 1)))).isNotEqualTo(owner(lease(queue.get(i))));
         }
         assertThat(client.calls).isEqualTo(calls + 2);
         advance(9);
         assertThat(client.calls).as("the fourth asks for himself").isEqualTo(calls + 3);
-        release(client, lease(line.get(2)));
-        release(client, lease(line.get(3)));
+        release(client, lease(queue.get(2)));
+        release(client, lease(queue.get(3)));
         assertThat(client.faults).isEmpty();
         nothingIsLeft(client);
     }
@@ -409,41 +409,41 @@ class TurnsTest {
      * begins.
      */
     @Test
-    void thePlaceInTheQueueIsTakenWithTheLastTurn() {
+    void waiterJoinsTheStoreQueueAtTheLastTurn() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
-        List<CompletableFuture<Optional<Lease>>> line = line(client, all(6));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(6));
         int calls = client.calls;
         for (int i = 0; i < 3; i++) {
             assertThat(client.calls).isEqualTo(calls);
-            Lease before = lease(line.get(i));
-            assertThat(letGo(client, before)).isCompletedWithValue(true);
+            Lease before = lease(queue.get(i));
+            assertThat(releaseAsync(client, before)).isCompletedWithValue(true);
             advance(0);
-            assertTurn(before, lease(line.get(i + 1)));
+            assertTurn(before, lease(queue.get(i + 1)));
         }
         assertThat(client.calls).as("the fifth asks").isEqualTo(calls + 1);
         advance(10);
-        release(client, lease(line.get(3)));
-        assertNoTurn(lease(line.get(3)), lease(line.get(4)));
-        release(client, lease(line.get(4)));
-        release(client, lease(line.get(5)));
+        release(client, lease(queue.get(3)));
+        assertNoTurn(lease(queue.get(3)), lease(queue.get(4)));
+        release(client, lease(queue.get(4)));
+        release(client, lease(queue.get(5)));
         assertThat(client.faults).isEmpty();
         nothingIsLeft(client);
     }
 
     /** If the lock is still held when the time for turns ends, the first waiter joins the store's queue. */
     @Test
-    void thePlaceInTheQueueIsTakenWhenNoTurnCanCome() {
+    void waiterJoinsTheStoreQueueWhenTurnsEnd() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
-        List<CompletableFuture<Optional<Lease>>> line = line(client, all(2));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(2));
         int calls = client.calls;
         advance(80);
         assertThat(client.calls).isEqualTo(calls);
         advance(20);
         assertThat(client.calls).isEqualTo(calls + 1);
         advance(10);
-        release(client, lease(line.get(0)));
-        assertNoTurn(lease(line.get(0)), lease(line.get(1)));
-        release(client, lease(line.get(1)));
+        release(client, lease(queue.get(0)));
+        assertNoTurn(lease(queue.get(0)), lease(queue.get(1)));
+        release(client, lease(queue.get(1)));
         assertThat(client.faults).isEmpty();
         nothingIsLeft(client);
     }
@@ -451,10 +451,10 @@ class TurnsTest {
     @Test
     void patienceEndsAWaitForATurn() {
         SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
-        List<CompletableFuture<Optional<Lease>>> line = line(client, TERMS);
-        Lease first = lease(line.get(0));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(client, OPTIONS);
+        Lease first = lease(queue.get(0));
         CompletableFuture<Optional<Lease>> none =
-                client.engine.acquireAsync("n", TERMS, Duration.ofMillis(50).toNanos());
+                client.engine.acquireAsync("n", OPTIONS, Duration.ofMillis(50).toNanos());
         advance(60);
         assertThat(none.join()).isEmpty();
         release(client, first);
@@ -467,14 +467,14 @@ class TurnsTest {
     /** After four leases the lock is briefly free in the store, so another client can get it. */
     @Test
     void othersGetInAfterFour() throws InterruptedException {
-        List<CompletableFuture<Optional<Lease>>> line = line(b, all(6));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(b, all(6));
         Claim other = Claim.of("n", "other", LEASE);
         for (int i = 0; i < 3; i++) {
-            release(b, lease(line.get(i)));
+            release(b, lease(queue.get(i)));
             assertThat(store.acquire(other, Duration.ZERO).grant()).isEmpty();
         }
-        Lease fourth = lease(line.get(3));
-        CompletableFuture<Boolean> released = letGo(b, fourth);
+        Lease fourth = lease(queue.get(3));
+        CompletableFuture<Boolean> released = releaseAsync(b, fourth);
         long until = world.nanoTime() + 10_000_000;
         Optional<Grant> grant = Optional.empty();
         while (grant.isEmpty() && world.nanoTime() < until) {
@@ -484,44 +484,44 @@ class TurnsTest {
         assertThat(grant.orElseThrow().token() * 4).isGreaterThan(fourth.token());
         advance(100);
         assertThat(released.join()).isTrue();
-        assertThat(line.get(4)).isNotDone();
+        assertThat(queue.get(4)).isNotDone();
         assertThat(store.release(other)).isTrue();
         advance(1_000);
-        assertThat(lease(line.get(4)).token()).isGreaterThan(grant.get().token() * 4 + 3);
+        assertThat(lease(queue.get(4)).token()).isGreaterThan(grant.get().token() * 4 + 3);
     }
 
     /**
      * The turn that has a lost claim at its renewal detects the loss. All its turns' tokens are below the next claim's.
      */
     @Test
-    void lostInBetween() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(4));
-        Lease first = lease(line.get(0));
-        CompletableFuture<Optional<Lease>> other = ask(b, TERMS);
+    void renewalDetectsALossBetweenTurns() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(4));
+        Lease first = lease(queue.get(0));
+        CompletableFuture<Optional<Lease>> other = acquire(b, OPTIONS);
         advance(5);
         store.evict("n");
         passOn(first);
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertTurn(first, second);
         advance(1_100);
         assertThat(second.isHeld()).as("its first renewal finds out").isFalse();
         assertThat(second.loss().orElseThrow().token()).isEqualTo(second.token());
         assertThat(first.loss()).isEmpty();
         assertThat(lease(other).token()).isGreaterThan(first.token() + 3);
-        assertThat(line.get(2)).as("asks the store").isNotDone();
+        assertThat(queue.get(2)).as("asks the store").isNotDone();
         release(b, lease(other));
         advance(1_000);
-        assertThat(lease(line.get(2)).token()).isGreaterThan(lease(other).token());
+        assertThat(lease(queue.get(2)).token()).isGreaterThan(lease(other).token());
     }
 
     /** A release also detects that the claim was lost during an earlier turn. */
     @Test
-    void lostAndReleased() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        passOn(lease(line.get(0)));
-        Lease second = lease(line.get(1));
+    void releaseDetectsALossBetweenTurns() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        passOn(lease(queue.get(0)));
+        Lease second = lease(queue.get(1));
         store.evict("n");
-        CompletableFuture<Boolean> released = letGo(a, second);
+        CompletableFuture<Boolean> released = releaseAsync(a, second);
         advance(10);
         assertThat(released.join()).isFalse();
         assertThat(second.loss()).isPresent();
@@ -531,15 +531,15 @@ class TurnsTest {
     /** A turn that begins just before the process pauses still ends at its deadline. */
     @Test
     void passedOnByAProcessThatStops() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(2));
-        CompletableFuture<Boolean> released = letGo(a, lease(line.get(0)));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
+        CompletableFuture<Boolean> released = releaseAsync(a, lease(queue.get(0)));
         a.stop(Duration.ofMinutes(1));
-        CompletableFuture<Optional<Lease>> other = ask(b, TERMS);
+        CompletableFuture<Optional<Lease>> other = acquire(b, OPTIONS);
         advance(LEASE.toMillis() + 100);
         assertThat(lease(other).isHeld()).isTrue();
         advance(60_000);
         assertThat(released.join()).isTrue();
-        Lease second = lease(line.get(1));
+        Lease second = lease(queue.get(1));
         assertThat(second.isHeld()).isFalse();
         assertThat(second.token()).isLessThan(lease(other).token());
         release(b, lease(other));
@@ -548,34 +548,34 @@ class TurnsTest {
 
     /** If a waiter cancels just as its turn begins, the claim is released and the next waiter gets a new one. */
     @Test
-    void abandonedAtThatMoment() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(3));
-        CompletableFuture<Boolean> released = letGo(a, lease(line.get(0)));
-        assertThat(line.get(1)).as("on its way").isNotDone();
-        line.get(1).cancel(true);
+    void waiterCancelsAsItsTurnBegins() {
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(3));
+        CompletableFuture<Boolean> released = releaseAsync(a, lease(queue.get(0)));
+        assertThat(queue.get(1)).as("on its way").isNotDone();
+        queue.get(1).cancel(true);
         advance(300);
         assertThat(released.join()).isTrue();
-        assertNoTurn(lease(line.get(0)), lease(line.get(2)));
-        release(a, lease(line.get(2)));
+        assertNoTurn(lease(queue.get(0)), lease(queue.get(2)));
+        release(a, lease(queue.get(2)));
         nothingIsLeft(a);
     }
 
     /** A ticket carries the store's token, whichever turn was detached. */
     @Test
     void detachedAfterATurn() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(3));
-        release(a, lease(line.get(0)));
-        Lease second = lease(line.get(1));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(3));
+        release(a, lease(queue.get(0)));
+        Lease second = lease(queue.get(1));
         String ticket = second.detach();
-        Lease heir = b.engine.adopt(Ticket.parse(ticket), ticket, TERMS).orElseThrow();
+        Lease heir = b.engine.adopt(Ticket.parse(ticket), ticket, OPTIONS).orElseThrow();
         assertThat(heir.token()).isGreaterThan(second.token() + 2);
-        assertThat(line.get(2)).isNotDone();
+        assertThat(queue.get(2)).isNotDone();
         // An adopted claim has no turns, because no waiters preceded it.
-        CompletableFuture<Optional<Lease>> next = ask(b, TERMS);
+        CompletableFuture<Optional<Lease>> next = acquire(b, OPTIONS);
         release(b, heir);
         advance(1_000);
-        CompletableFuture<Optional<Lease>> winner = next.isDone() ? next : line.get(2);
-        CompletableFuture<Optional<Lease>> other = next.isDone() ? line.get(2) : next;
+        CompletableFuture<Optional<Lease>> winner = next.isDone() ? next : queue.get(2);
+        CompletableFuture<Optional<Lease>> other = next.isDone() ? queue.get(2) : next;
         assertNoTurn(heir, lease(winner));
         assertThat(other).isNotDone();
     }
@@ -583,15 +583,15 @@ class TurnsTest {
     /** Closing releases the claim, whatever its turn, and passes nothing on. */
     @Test
     void close() {
-        List<CompletableFuture<Optional<Lease>>> line = line(a, all(4));
-        release(a, lease(line.get(0)));
-        Lease second = lease(line.get(1));
+        List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(4));
+        release(a, lease(queue.get(0)));
+        Lease second = lease(queue.get(1));
         a.engine.close(() -> {});
         assertThat(second.isHeld()).isFalse();
         assertThat(second.release()).isFalse();
         advance(1_000);
-        assertThat(line.get(2)).isCompletedExceptionally();
-        assertThat(line.get(3)).isCompletedExceptionally();
+        assertThat(queue.get(2)).isCompletedExceptionally();
+        assertThat(queue.get(3)).isCompletedExceptionally();
         assertThat(store.holder("n")).isEmpty();
     }
 
@@ -601,12 +601,12 @@ class TurnsTest {
         long largest = (1L << 61) - 1;
         Tokens tokens = new Tokens(store, largest);
         SimulatedClient client = new SimulatedClient(3, world, tokens);
-        CompletableFuture<Optional<Lease>> future = ask(client, TERMS);
+        CompletableFuture<Optional<Lease>> future = acquire(client, OPTIONS);
         advance(10);
         assertThat(lease(future).token()).isEqualTo(Long.MAX_VALUE - 3);
         release(client, lease(future));
         tokens.token = largest + 1;
-        CompletableFuture<Optional<Lease>> refused = ask(client, TERMS);
+        CompletableFuture<Optional<Lease>> refused = acquire(client, OPTIONS);
         advance(10);
         assertThatThrownBy(refused::join)
                 .hasCauseInstanceOf(LockStoreException.class)
@@ -622,18 +622,18 @@ class TurnsTest {
         try (LockClient locks = LockClient.builder(memory).build();
                 LockClient other = LockClient.builder(memory).build()) {
             Lease first = locks.lock("n").acquire();
-            List<CompletableFuture<Optional<Lease>>> line = new ArrayList<>();
+            List<CompletableFuture<Optional<Lease>>> queue = new ArrayList<>();
             for (int i = 0; i < 3; i++) {
-                line.add(locks.lock("n").tryAcquireAsync(LEASE));
+                queue.add(locks.lock("n").tryAcquireAsync(LEASE));
             }
             first.close();
-            line.get(0).join().orElseThrow().close();
-            try (Lease third = line.get(1).join().orElseThrow()) {
+            queue.get(0).join().orElseThrow().close();
+            try (Lease third = queue.get(1).join().orElseThrow()) {
                 assertThat(third.token()).isGreaterThan(first.token());
                 assertThat(locks.holder("n").orElseThrow().token()).isEqualTo(third.token());
                 assertThat(other.holder("n").orElseThrow().token()).isEqualTo(third.token() / 4 * 4);
             }
-            line.get(2).join().orElseThrow().close();
+            queue.get(2).join().orElseThrow().close();
         }
     }
 
@@ -691,10 +691,10 @@ class TurnsTest {
     }
 
     /** Forwards every call, so that a subclass can override one. */
-    private static class Over implements LockBackend {
+    private static class Forwarding implements LockBackend {
         final LockBackend store;
 
-        Over(LockBackend store) {
+        Forwarding(LockBackend store) {
             this.store = store;
         }
 
@@ -733,7 +733,7 @@ class TurnsTest {
     }
 
     /** Declares fairness, so that the first waiter sends a request even while its own client holds the lock. */
-    static final class Fair extends Over {
+    static final class Fair extends Forwarding {
         private final boolean claimPerLease;
 
         Fair(LockBackend store, boolean claimPerLease) {
@@ -755,7 +755,7 @@ class TurnsTest {
         }
     }
 
-    private static final class Tokens extends Over {
+    private static final class Tokens extends Forwarding {
         long token;
 
         Tokens(LockBackend store, long token) {
@@ -772,7 +772,7 @@ class TurnsTest {
         }
     }
 
-    private static final class Counted extends Over {
+    private static final class Counted extends Forwarding {
         final AtomicInteger grants = new AtomicInteger();
 
         Counted(LockBackend store) {

@@ -71,7 +71,7 @@ public final class World {
         }
 
         @Override
-        public Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done) {
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
             long now = time.nanoTime();
             asked.put(claim.owner(), now);
             return network.acquire(claim, patience, on, (attempt, error) -> {
@@ -80,24 +80,24 @@ public final class World {
                 } else if (EngineContext.mayHaveTakenEffect(error)) {
                     unknown.putIfAbsent(claim.owner(), time.nanoTime());
                 }
-                done.come(attempt, error);
+                done.accept(attempt, error);
             });
         }
 
         @Override
-        public void renew(List<Grant> grants, Executor on, Answer<Renewal> done) {
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
             long now = time.nanoTime();
             grants.forEach(grant -> asked.put(grant.owner(), now));
             network.renew(grants, on, (renewal, error) -> {
                 if (renewal != null) {
                     renewal.live().forEach(grant -> confirmed.put(grant.owner(), now));
                 }
-                done.come(renewal, error);
+                done.accept(renewal, error);
             });
         }
 
         @Override
-        public void release(Claim claim, Executor on, Answer<Boolean> done) {
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
             long now = time.nanoTime();
             released.computeIfAbsent(claim.owner(), o -> new ArrayList<>()).add(now);
             network.release(claim, on, (live, error) -> {
@@ -105,19 +105,19 @@ public final class World {
                 if (error == null && time.nanoTime() - now < CALL) {
                     acknowledged.add(claim.owner());
                 }
-                done.come(live, error);
+                done.accept(live, error);
             });
         }
 
         @Override
-        public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
             long now = time.nanoTime();
             asked.put(heir.owner(), now);
             network.adopt(held, heir, on, (grant, error) -> {
                 if (grant != null) {
                     confirmed.put(heir.owner(), now);
                 }
-                done.come(grant, error);
+                done.accept(grant, error);
             });
         }
     }

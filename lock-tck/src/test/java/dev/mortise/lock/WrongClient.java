@@ -75,7 +75,7 @@ public enum WrongClient {
         }
 
         @Override
-        public Call acquire(Claim claim, Duration patience, Executor on, Answer<Attempt> done) {
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
             if (wrong == OWNER_OF_CLIENT) {
                 owners.put(claim.owner(), "always-the-same");
             } else if (wrong == OWNER_AGAIN && failed.containsKey(claim.name())) {
@@ -85,10 +85,11 @@ public enum WrongClient {
             return network.acquire(sent, patience, on, (attempt, error) -> {
                 if (error != null || attempt == null) {
                     failed.put(claim.name(), sent.owner());
-                    done.come(attempt, error);
+                    done.accept(attempt, error);
                     return;
                 }
-                done.come(attempt.grant().map(grant -> granted(claim, grant)).orElseGet(() -> refused(attempt)), null);
+                done.accept(
+                        attempt.grant().map(grant -> granted(claim, grant)).orElseGet(() -> refused(attempt)), null);
             });
         }
 
@@ -114,9 +115,9 @@ public enum WrongClient {
         }
 
         @Override
-        public void renew(List<Grant> grants, Executor on, Answer<Renewal> done) {
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
             if (wrong == NEVER_RENEWS) {
-                on.execute(() -> done.come(Renewal.of(List.of(), List.of()), null));
+                on.execute(() -> done.accept(Renewal.of(List.of(), List.of()), null));
                 return;
             }
             long sentAt = now.getAsLong();
@@ -129,16 +130,16 @@ public enum WrongClient {
             }
             network.renew(sent, on, (renewal, error) -> {
                 if (wrong == FAILURE_IS_LIVE && error != null) {
-                    done.come(
+                    done.accept(
                             Renewal.of(
                                     grants.stream().map(g -> g.renewed(sentAt)).toList(), List.of()),
                             null);
                 } else if (wrong == FAILURE_IS_ENDED && error != null) {
-                    done.come(Renewal.of(List.of(), grants), null);
+                    done.accept(Renewal.of(List.of(), grants), null);
                 } else if (renewal == null) {
-                    done.come(null, error);
+                    done.accept(null, error);
                 } else {
-                    done.come(renewed(renewal, known), null);
+                    done.accept(renewed(renewal, known), null);
                 }
             });
         }
@@ -163,7 +164,7 @@ public enum WrongClient {
         }
 
         @Override
-        public void release(Claim claim, Executor on, Answer<Boolean> done) {
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
             boolean drops = switch (wrong) {
                 case NO_UNDO -> !handedOut.contains(claim.owner());
                 case RELEASE_NOT_SENT -> handedOut.contains(claim.owner());
@@ -171,19 +172,19 @@ public enum WrongClient {
                 default -> false;
             };
             if (drops) {
-                on.execute(() -> done.come(true, null));
+                on.execute(() -> done.accept(true, null));
                 return;
             }
             network.release(disguised(claim), on, (live, error) -> {
                 if (error == null) {
                     undone.add(claim.owner());
                 }
-                done.come(live, error);
+                done.accept(live, error);
             });
         }
 
         @Override
-        public void adopt(Grant held, Claim heir, Executor on, Answer<Grant> done) {
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
             network.adopt(held, heir, on, done);
         }
     }

@@ -176,7 +176,7 @@ class ClaimTest {
     }
 
     @Test
-    void aGrantIsOfItsClaimAndItsRenewalKeepsTheToken() {
+    void renewedGrantKeepsItsClaimAndToken() {
         Claim claim = Claim.of("n", "o", LEASE);
         Grant grant = claim.granted(Duration.ofSeconds(20), 7, 100);
         assertThat(grant.claim()).isSameAs(claim);

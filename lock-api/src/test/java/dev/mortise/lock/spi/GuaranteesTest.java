@@ -26,7 +26,7 @@ class GuaranteesTest {
     }
 
     @Test
-    void whatIsDeclaredIsWhatIsRead() {
+    void gettersReturnTheDeclaration() {
         Guarantees g =
                 whole().fair(true).claimPerLease(true).outlivesClient(true).build();
         assertThat(g.consistency()).isEqualTo(Consistency.DATABASE);
@@ -43,7 +43,7 @@ class GuaranteesTest {
     }
 
     @Test
-    void notFairAndNotOutlivingUnlessSaid() {
+    void flagsDefaultToFalse() {
         Guarantees g = whole().build();
         assertThat(g.fair()).isFalse();
         assertThat(g.claimPerLease()).isFalse();
@@ -53,7 +53,7 @@ class GuaranteesTest {
 
     /** These parts have no default, so that a backend's author must decide each of them. */
     @Test
-    void whatIsNotDeclaredIsAskedForByName() {
+    void missingRequiredPartIsNamed() {
         Guarantees.Builder builder = Guarantees.builder(Consistency.QUORUM);
         assertThatThrownBy(builder::build)
                 .isInstanceOf(IllegalStateException.class)

@@ -52,7 +52,7 @@ class OptionTest {
             strings = {
                 "", " ", "30", "s", "-1s", "+1s", "1,5s", "1us", "1w", "1s1s", "1m30", "P1M", "PT-1S", "forever", "٣s"
             })
-    void whatIsNoDurationIsRefusedWithTheOptionAnExampleAndTheText(String text) {
+    void invalidDurationNamesOptionExampleAndValue(String text) {
         assertThatThrownBy(() -> LEASE.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageStartingWith("option lease must be a duration such as 500ms, 30s or 5m: ")
@@ -95,7 +95,7 @@ class OptionTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"", " ", "1.0", "0x1", "one", "99999999999999999999", "-", "1e1"})
-    void whatIsNoNumberIsRefusedWithTheOptionTheBoundsAndTheText(String text) {
+    void invalidNumberNamesOptionBoundsAndValue(String text) {
         assertThatThrownBy(() -> COUNT.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage("option count must be 1..100: " + text)

@@ -41,7 +41,7 @@ class ProvidersTest {
 
     /** The report includes the exception that the provider threw. */
     @Test
-    void theReasonOfAFailureIsTold() {
+    void failureReportHasTheReason() {
         try (TestProviders all = TestProviders.without(Set.of(), BROKEN + "Constructor", BROKEN + "Schemes")) {
             assertThat(Providers.find().failed())
                     .anySatisfy(line -> assertThat(line).contains("no constructor today"))
@@ -130,7 +130,7 @@ class ProvidersTest {
     }
 
     @Test
-    void anUnknownSchemeIsRefusedWithThoseFoundAndTheModuleToAdd() {
+    void unknownSchemeListsTheKnownOnesAndTheModuleToAdd() {
         try (TestProviders all = TestProviders.of(TestProviders.Strengths.class)) {
             assertThatThrownBy(() -> Providers.find().of("redis"))
                     .isInstanceOf(IllegalArgumentException.class)
@@ -165,7 +165,7 @@ class ProvidersTest {
     }
 
     @Test
-    void anUnknownOptionIsRefusedWithThoseKnownAndNothingIsOpened() {
+    void unknownOptionIsRejectedBeforeOpening() {
         StoreUri uri = StoreUri.parse("quorum://u:hunter2hunter2@host?tsl=true", Map.of());
         try (TestProviders all = TestProviders.of(TestProviders.Strengths.class)) {
             assertThatThrownBy(() -> Providers.find().open(uri, List.of(), CONTEXT))

@@ -129,7 +129,7 @@ class StoreUriTest {
 
     /** Options from the map need no percent-encoding. */
     @Property
-    void optionsBesideTheUriAreTakenAsTheyAre(@ForAll("texts") String text) {
+    void optionsFromTheMapAreNotDecoded(@ForAll("texts") String text) {
         StoreUri uri = StoreUri.parse("redis://host", Map.of("user", text, "password", text, "x" + text, text));
         assertThat(uri.user()).contains(text);
         assertThat(uri.password()).contains(text);
@@ -138,16 +138,16 @@ class StoreUriTest {
     }
 
     /** All error messages for an unencoded password. Because the set is fixed, no message can reveal the password. */
-    private static final Set<String> SAYINGS = sayings();
+    private static final Set<String> MESSAGES = messages();
 
-    private static Set<String> sayings() {
-        Set<String> sayings = new TreeSet<>();
+    private static Set<String> messages() {
+        Set<String> messages = new TreeSet<>();
         for (String password : List.of("#", ":", "@", "/", "%", "%FF")) {
             IllegalArgumentException e = catchThrowableOfType(
                     IllegalArgumentException.class, () -> parse("redis://u:" + password + "@host:6379/0"));
-            sayings.add(e.getMessage());
+            messages.add(e.getMessage());
         }
-        return sayings;
+        return messages;
     }
 
     private static void assertReadOrRefusedWithAdvice(String password) {
@@ -158,7 +158,7 @@ class StoreUriTest {
         } catch (IllegalArgumentException e) {
             assertThat(e).hasNoCause();
             assertThat(e.getSuppressed()).isEmpty();
-            assertThat(SAYINGS).contains(e.getMessage());
+            assertThat(MESSAGES).contains(e.getMessage());
             assertThat(ADVICE.matcher(e.getMessage()).results())
                     .as("characters to encode in: " + e.getMessage())
                     .isNotEmpty()
@@ -331,7 +331,7 @@ class StoreUriTest {
                 "a:1:2|brackets",
                 "a;b|host 1",
             })
-    void whatIsNoHostIsRefusedByItsNumber(String hosts, String part) {
+    void invalidHostIsNamedByItsPosition(String hosts, String part) {
         assertRefused("etcd://" + hosts, part);
     }
 
@@ -387,7 +387,7 @@ class StoreUriTest {
                 "redis://h?a=%E2%82|the percent-encoding of the option a is not UTF-8",
                 "redis://h?a=%C3ß|the percent-encoding of the option a is not UTF-8",
             })
-    void whatCannotBeReadIsRefusedWithTheReason(String uri, String reason) {
+    void invalidUriIsRejectedWithTheReason(String uri, String reason) {
         assertRefused(uri, reason);
     }
 
@@ -409,7 +409,7 @@ class StoreUriTest {
     }
 
     @Test
-    void whatIsGivenInTheUriIsNotGivenAgainBesideIt() {
+    void optionInBothUriAndMapIsRejected() {
         String uri = "redis://me:pw@h?a=1";
         assertThatThrownBy(() -> StoreUri.parse(uri, Map.of("user", "you")))
                 .hasMessageContaining("user is given twice");

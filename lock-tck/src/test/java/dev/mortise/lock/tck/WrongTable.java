@@ -30,8 +30,8 @@ final class WrongTable<W extends Enum<W>> {
     }
 
     void write() throws IOException {
-        List<String> lines = new ArrayList<>(
-                List.of("| bug | what is wrong | rule that finds it | needed | shortest scenario |", "|---|---|---|---|---|"));
+        List<String> lines = new ArrayList<>(List.of(
+                "| bug | what is wrong | rule that finds it | needed | shortest scenario |", "|---|---|---|---|---|"));
         lines.addAll(rows.values());
         Files.write(file, lines);
     }

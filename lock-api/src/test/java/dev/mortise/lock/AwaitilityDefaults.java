@@ -10,7 +10,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * need more than the usual ten seconds to start on a busy machine. Polling starts at once and backs off to 100 ms,
  * because most conditions hold much sooner than that.
  */
-public final class Unhurried implements BeforeAllCallback {
+public final class AwaitilityDefaults implements BeforeAllCallback {
     private static final long SELDOM = 100;
 
     @Override

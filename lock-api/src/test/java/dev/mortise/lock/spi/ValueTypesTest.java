@@ -9,7 +9,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** Tests the SPI's value types: {@link Attempt}, {@link Renewal}, {@link Holder} and {@link BackendContext}. */
-class AnswersTest {
+class ValueTypesTest {
     private static final Duration SECOND = Duration.ofSeconds(1);
     private static final Grant GRANT = Claim.of("n", "o", SECOND).granted(SECOND, 1, 0);
 
@@ -36,7 +36,7 @@ class AnswersTest {
 
     /** The holder's lease may have ended by the time the store responds. */
     @Test
-    void aRestThatIsOverIsZero() {
+    void negativeRemainingTimeBecomesZero() {
         assertThat(Attempt.held(SECOND, Duration.ofSeconds(-5)).rest()).contains(Duration.ZERO);
     }
 
