@@ -1,4 +1,4 @@
-/** Locks in a relational database, and a fence for what is in one. */
+/** Locks in a relational database, and a fence that protects the data in one. */
 module dev.mortise.lock.jdbc {
     requires transitive dev.mortise.lock;
     requires transitive java.sql;

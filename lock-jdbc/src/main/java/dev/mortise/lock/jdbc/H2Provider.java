@@ -19,13 +19,16 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in an H2 database: {@code jdbc:h2:tcp://host/database}. Found by its scheme; not for users. */
+/**
+ * The provider for H2 URLs, such as {@code jdbc:h2:tcp://host/database}. The client finds it by the URL's scheme, so
+ * applications do not call it.
+ */
 public final class H2Provider implements BackendProvider {
 
     private static final Option<String> SCHEMA = Option.text(
             "schema", "", "The schema of the table, if not PUBLIC; the same for all clients that share locks.");
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public H2Provider() {}
 
     @Override

@@ -26,9 +26,9 @@ final class InnoDbTransactionLock {
     private static final int NO_VARIABLE = 1193;
 
     /**
-     * Makes the row, or locks it, in one: SELECT … FOR UPDATE of a row that is not there locks the gap, so that two who do
-     * that and then make it wait for each other; INSERT IGNORE takes a shared lock at first, with the same end. Writes
-     * nothing if the row is there.
+     * Creates or locks the row in one statement, and writes nothing if it exists. The alternatives deadlock when two
+     * transactions race: SELECT … FOR UPDATE locks the gap of a missing row, and INSERT IGNORE first takes a shared
+     * lock.
      */
     private static final String UPSERT =
             "INSERT INTO " + TABLE + " (name) VALUES (?) ON DUPLICATE KEY UPDATE name = name";
@@ -38,10 +38,10 @@ final class InnoDbTransactionLock {
     private final long end;
     private final boolean mysql;
 
-    /** Whether nothing was done in this transaction before. */
+    /** Whether this call is the transaction's first statement. */
     private final boolean first;
 
-    /** Refuses a transaction or a server in which the lock would not protect. */
+    /** Refuses a transaction or a server in which the lock would be unsafe. */
     InnoDbTransactionLock(Connection transaction, String name, long end) throws SQLException {
         this.transaction = transaction;
         this.name = name;
@@ -59,9 +59,8 @@ final class InnoDbTransactionLock {
                 lock(seconds);
                 return true;
             } catch (SQLException e) {
-                // When the row's creator rolls back, others who wait for it can deadlock once. The server then has
-                // rolled
-                // back one of their transactions, in which there was nothing yet.
+                // When the row's creator rolls back, its waiters can deadlock, and the server rolls one of them back. A
+                // retry is safe if this transaction was still empty.
                 boolean deadlock = first && e.getErrorCode() == DEADLOCK;
                 if (e.getErrorCode() != LOCK_TIMEOUT && e.getErrorCode() != NOWAIT && !deadlock) {
                     throw explained(e, e.getErrorCode() == NO_TABLE, mysql ? MySqlDialect.DDL : MariaDbDialect.DDL);
@@ -86,7 +85,7 @@ final class InnoDbTransactionLock {
         }
     }
 
-    /** Both servers wait for whole seconds. */
+    /** Locks the row. Both servers accept the timeout only in whole seconds. */
     private void lock(long seconds) throws SQLException {
         if (!mysql) {
             run("SET STATEMENT innodb_lock_wait_timeout = " + seconds + ", lock_wait_timeout = " + seconds
@@ -104,7 +103,7 @@ final class InnoDbTransactionLock {
                 if (run("SELECT name FROM " + TABLE + " WHERE name = ? FOR UPDATE NOWAIT")) {
                     return;
                 }
-                // Gives up the gap lock.
+                // The rollback releases the gap lock.
                 rollBackIfFirst();
             }
             run(UPSERT);
@@ -119,7 +118,7 @@ final class InnoDbTransactionLock {
         }
     }
 
-    /** Returns whether it found a row. */
+    /** Returns whether the statement returned a row. */
     private boolean run(String sql) throws SQLException {
         try (PreparedStatement statement = transaction.prepareStatement(sql)) {
             statement.setString(1, name);
@@ -127,7 +126,7 @@ final class InnoDbTransactionLock {
         }
     }
 
-    /** So that there is no transaction, as before, and the next try is the first statement again. */
+    /** Ends the transaction if this call began it, so that the next attempt is again its first statement. */
     private void rollBackIfFirst() throws SQLException {
         if (first) {
             execute(transaction, "ROLLBACK");
@@ -170,7 +169,7 @@ final class InnoDbTransactionLock {
             if (e.getErrorCode() != NO_VARIABLE) {
                 throw e;
             }
-            // Built without Galera.
+            // The server was built without Galera.
             return statement.executeQuery(query);
         }
     }

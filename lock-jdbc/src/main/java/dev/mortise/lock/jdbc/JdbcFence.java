@@ -15,8 +15,8 @@ import java.sql.Statement;
 import java.util.Objects;
 
 /**
- * Turns away whoever comes to a database with an old fencing token. A lease can end while its holder is stopped, and
- * no check at the holder helps then: he may be stopped between the check and the write. So the database checks.
+ * Rejects a transaction whose fencing token is older than one that the resource has seen. A lease can expire while its
+ * holder is paused, even between the holder's own check and its write, so the database must do the checking.
  *
  * <pre>{@code
  * locks.lock("invoice-42").run(lease -> {
@@ -29,54 +29,52 @@ import java.util.Objects;
  * });
  * }</pre>
  *
- * <p>The largest token that a resource has seen is a row in the table {@code mortise_fence} of that very database,
- * raised inside the caller's transaction: it counts if and when that transaction commits, and two transactions on one
- * resource come one after the other from the check on. So a transaction that has passed cannot be overtaken by a newer
- * holder before it ends. The lock itself may live in any store.
+ * <p>Each resource's largest token is a row of the table {@code mortise_fence} in the protected database. The check
+ * raises it inside the caller's transaction, so it counts only if that transaction commits. The check also locks the
+ * row, so a newer holder cannot overtake a transaction that has passed. The lock itself may be in any store.
  *
- * <p>Check reads as well: an old holder who reads what the new one wrote, and writes somewhere else what follows from
- * it, does the same harm.
+ * <p>Check reads as well. A former holder that reads the new holder's data, and writes a result elsewhere, does the same
+ * harm as a late write.
  *
- * <p>Keeps no state, and may be used by any thread; a connection is used by the calling thread only, within the call.
- * Works with SQLite, PostgreSQL, MariaDB, MySQL and H2.
+ * <p>Instances are stateless and thread-safe. A connection is used only by the calling thread, during the call. The
+ * fence works with SQLite, PostgreSQL, MariaDB, MySQL and H2.
  */
 public final class JdbcFence {
 
-    /** A fence over the table {@code mortise_fence}. */
+    /** Creates a fence that uses the table {@code mortise_fence}. */
     public JdbcFence() {}
 
     /**
-     * Lets the transaction go on if its token is not older than any that this resource has seen, and remembers the
-     * token. Call it as the first statement of every transaction that reads or writes the resource; roll back when it
-     * throws.
+     * Checks that the token is not older than any that the resource has seen, and records it. Call this as the first
+     * statement of every transaction that reads or writes the resource, and roll back if it throws.
      *
-     * <p>On SQLite the table is made on first use, inside this transaction, so that it is undone with it; or before, by the
-     * {@code CREATE TABLE} statement of the shipped {@code sqlite.sql}. The check takes the database's one write lock for
-     * the rest of the transaction, also when the transaction then only reads. How long it waits for that is the caller's
-     * {@code busy_timeout}. A transaction that has read something before the check can fail with
-     * {@code SQLITE_BUSY_SNAPSHOT}: roll back, and begin with the check.
+     * <p>On SQLite, the check creates a missing table inside this transaction, so a rollback removes it again. You can
+     * also create it beforehand from the bundled {@code sqlite.sql}. The check holds the database's single write lock
+     * for the rest of the transaction, even one that only reads. The caller's {@code busy_timeout} limits the wait for
+     * that lock. A transaction that has read before the check can fail with {@code SQLITE_BUSY_SNAPSHOT}: roll back,
+     * and begin with the check.
      *
-     * <p>On PostgreSQL the table is to be made before, once, by that statement of the shipped {@code postgresql.sql}: a
-     * statement that fails ends the transaction there, and transactions that make it at the same time would wait for each
-     * other. It is found by the search path, as the tables that it protects are. The check locks the resource's row for
-     * the rest of the transaction; how long it waits for that is the caller's {@code lock_timeout}. Under REPEATABLE READ
-     * and SERIALIZABLE it fails with a serialization failure ({@code 40001}) when it had to wait for another transaction:
-     * roll back, and run the transaction again, check included.
+     * <p>On PostgreSQL, create the table beforehand from the bundled {@code postgresql.sql}. The check cannot do so,
+     * because a failed statement aborts the transaction, and concurrent creators would block each other. The table is
+     * found through the search path, like the tables that it protects. The check locks the resource's row for the rest
+     * of the transaction, and the caller's {@code lock_timeout} limits the wait. Under REPEATABLE READ and
+     * SERIALIZABLE, it fails with a serialization failure ({@code 40001}) if another transaction's check has committed
+     * since the snapshot: roll back, and repeat the transaction, including the check.
      *
-     * <p>On MariaDB, MySQL and H2 the table is to be made before as well, by that statement of the database's shipped
-     * {@code .sql} file: to make a table would commit the caller's transaction. The check locks the resource's row for the rest
-     * of the transaction; how long it waits for that is the caller's {@code innodb_lock_wait_timeout} or {@code
-     * LOCK_TIMEOUT}. Begin with the check: under REPEATABLE READ, the default of MariaDB and MySQL, what is read later is as of the first
-     * plain read, and so after the check.
+     * <p>On MariaDB, MySQL and H2, also create the table beforehand from the database's bundled {@code .sql} file,
+     * because creating it here would commit the caller's transaction. The check locks the resource's row for the rest
+     * of the transaction, and the caller's {@code innodb_lock_wait_timeout} or {@code LOCK_TIMEOUT} limits the wait.
+     * Under REPEATABLE READ, the default of MariaDB and MySQL, the first plain read takes the snapshot, so the check
+     * must precede it.
      *
-     * @param transaction the caller's connection, with auto-commit off; neither committed nor closed here
-     * @param resource what is protected, as a rule the lock's name; the same rules
+     * @param transaction the caller's connection, with auto-commit off; this method neither commits nor closes it
+     * @param resource the name of the protected resource, usually the lock's name; the rules for lock names apply
      * @param token the lease's token
      * @throws StaleTokenException if the resource has seen a newer token; nothing was changed
-     * @throws IllegalStateException if auto-commit is on: then the check would protect nothing that follows
-     * @throws IllegalArgumentException if the resource's name or the token is none
-     * @throws SQLFeatureNotSupportedException if the database is none of these
-     * @throws SQLException as the database throws it
+     * @throws IllegalStateException if auto-commit is on, because the check would not protect later statements
+     * @throws IllegalArgumentException if the resource's name is invalid or the token is not positive
+     * @throws SQLFeatureNotSupportedException if the database is not supported
+     * @throws SQLException if the database reports an error
      */
     public void check(Connection transaction, String resource, long token) throws SQLException {
         Objects.requireNonNull(transaction, "transaction");
@@ -134,7 +132,8 @@ public final class JdbcFence {
             if (!SqliteErrors.isMissingTable(e)) {
                 throw e;
             }
-            // Not before the check: CREATE TABLE IF NOT EXISTS reads, and after a read SQLite may refuse the write.
+            // The table is not created before the check, because CREATE TABLE IF NOT EXISTS reads, and SQLite may
+            // refuse a write that follows a read.
             try (Statement statement = transaction.createStatement()) {
                 statement.execute(Ddl.createTable(SqliteDialect.DDL, "mortise_fence"));
             }
@@ -142,7 +141,10 @@ public final class JdbcFence {
         }
     }
 
-    /** H2 fails when another transaction has made the same row since it looked; the transaction goes on. */
+    /**
+     * Retries once, because H2's MERGE fails if another transaction has just inserted the row. That failure does not
+     * end the transaction.
+     */
     private static boolean raiseTwice(Connection transaction, String name, long token) throws SQLException {
         try {
             return raise(transaction, FenceStatements.H2_RAISE, name, token);
@@ -161,7 +163,7 @@ public final class JdbcFence {
             try (ResultSet rows = statement.executeQuery()) {
                 boolean passed = false;
                 while (rows.next()) {
-                    // What the row has now; not ours where it was larger, on databases that answer then.
+                    // MariaDB also returns a row if the stored token is larger, so compare the value.
                     passed = rows.getLong(1) == token;
                 }
                 return passed;

@@ -27,28 +27,29 @@ import java.util.TreeMap;
 import javax.sql.DataSource;
 
 /**
- * Locks over the application's own {@link DataSource}, and the upkeep of the lock table.
+ * Creates backends over the application's own {@link DataSource}, and prunes the lock table.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(JdbcLocks.table(dataSource)).build();
  * }</pre>
  */
 public final class JdbcLocks {
-    /** The longest that a client gives a call by itself. */
+    /** The longest call timeout that a client chooses by default. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, CALL_TIMEOUT);
     private static final String SCHEMA = "schema";
     private static final List<String> OPTIONS = List.of(SCHEMA, LockTable.NAME.name(), LockTable.CREATE.name());
 
-    /** No token is older. */
+    /** No token is older than this, so a larger age would prune the same rows. */
     private static final Duration LONGEST_AGE = Duration.ofDays(365 * 200);
 
     private JdbcLocks() {}
 
     /**
-     * Locks in the table {@code mortise_lock}, for the default lease of 30 seconds or longer ones: of the schema {@code
-     * public} on PostgreSQL and H2, of the connections' own database on MariaDB and MySQL.
+     * Returns a backend that keeps locks in the table {@code mortise_lock}. The table is in the schema {@code public}
+     * on PostgreSQL and H2, and in the connection's current database on MariaDB and MySQL. The call timeout is three
+     * seconds, which suits the default lease of 30 seconds and longer ones.
      *
      * @see #table(DataSource, Map, BackendContext)
      */
@@ -57,7 +58,7 @@ public final class JdbcLocks {
     }
 
     /**
-     * The same with options.
+     * Returns a backend with these options and a call timeout of three seconds.
      *
      * @see #table(DataSource, Map, BackendContext)
      */
@@ -66,7 +67,8 @@ public final class JdbcLocks {
     }
 
     /**
-     * Locks in the table {@code mortise_lock} of this schema.
+     * Returns a backend that keeps locks in the table {@code mortise_lock} of this schema, or on MariaDB and MySQL of
+     * this database.
      *
      * @see #table(DataSource, Map, BackendContext)
      */
@@ -75,31 +77,31 @@ public final class JdbcLocks {
     }
 
     /**
-     * Locks in a table of a PostgreSQL, MariaDB, MySQL or H2 database. Connects at once.
+     * Returns a backend that keeps locks in a table of a PostgreSQL, MariaDB, MySQL or H2 database. Connects at once.
      *
-     * <p>Each call borrows a connection, runs its statement in auto-commit, and gives the connection back with the settings
-     * that it had. Neither waiting nor holding a lock keeps a connection. Leave room in the pool: if the work under a lock
-     * takes all connections, the lease cannot be renewed.
+     * <p>Each call borrows a connection, runs its statement in auto-commit, and returns the connection with the
+     * settings that it had. Neither waiting for nor holding a lock keeps a connection. Leave room in the pool: if the
+     * work under a lock takes all connections, the lease cannot be renewed.
      *
-     * <p>Connections are borrowed on Mortise's own threads, within the call timeout. The DataSource therefore sees neither
-     * the caller's transaction nor its tenant, and a routing DataSource uses its default target. If it gives all threads one
-     * connection, calls fail while a transaction is open in it, and the application must not use it during a call or a
-     * renewal.
+     * <p>Connections are borrowed on Mortise's own threads, within the call timeout. The DataSource therefore sees
+     * neither the caller's transaction nor its tenant, and a routing DataSource uses its default target. If it gives
+     * all threads one connection, calls fail while a transaction is open in it, and the application must not use it
+     * during a call or a renewal.
      *
-     * @param dataSource connections to the database; stays the caller's, and is not closed
+     * @param dataSource the source of connections; the backend never closes it
      * @param options {@code schema} (on MariaDB and MySQL the database), {@code table} and {@code create-table}
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
+     * @param context the client's ticker and call timeout, which should be at most a quarter of the shortest lease
      * @throws IllegalArgumentException if an option is unknown or malformed
-     * @throws dev.mortise.lock.LockStoreException if the database cannot be used; says what to do
+     * @throws dev.mortise.lock.LockStoreException if the database cannot be used; the message suggests a remedy
      */
     public static LockBackend table(DataSource dataSource, Map<String, String> options, BackendContext context) {
         return open(dataSource, options, context);
     }
 
     /**
-     * Deletes the rows of names that are free and were last acquired at least this long ago. It is safe while clients run,
-     * and needs the DELETE right. Tokens still grow, unless the database's clock is later set back by more than this time.
-     * An interrupt ends it early, and stays set.
+     * Deletes the rows of names that are free and were last acquired at least {@code unusedFor} ago. Pruning is safe
+     * while clients run, and needs the DELETE privilege. Tokens still grow, unless the database's clock is later set
+     * back by more than {@code unusedFor}. An interrupt ends the call early, and the interrupt status stays set.
      *
      * @param options as for {@link #table(DataSource, Map, BackendContext)}
      * @param unusedFor at least a second; a day is a safe choice
@@ -115,7 +117,8 @@ public final class JdbcLocks {
     }
 
     /**
-     * The same for the URL and options that the clients connect with, of any database and either strategy.
+     * Deletes the rows of unused names, given the URL and options that the clients connect with. Works with every
+     * supported database and both strategies.
      *
      * @see #prune(DataSource, Map, Duration)
      */

@@ -16,11 +16,14 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in a table of a database: {@code jdbc:sqlite:/folder/file.db}. Found by its scheme; not for users. */
+/**
+ * The provider for SQLite URLs, such as {@code jdbc:sqlite:/folder/file.db}. The client finds it by the URL's scheme,
+ * so applications do not call it.
+ */
 public final class JdbcProvider implements BackendProvider {
     private static final String SQLITE = "jdbc:sqlite";
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public JdbcProvider() {}
 
     @Override
@@ -37,7 +40,7 @@ public final class JdbcProvider implements BackendProvider {
     public LockBackend open(StoreUri uri, BackendContext context) {
         ProviderOptions.requireScheme(uri, SQLITE);
         if (uri.user().isPresent() || uri.password().isPresent()) {
-            // Without their values: one of them is a secret.
+            // The message omits the values, because one is a secret.
             throw new IllegalArgumentException("user and password do not apply to " + SQLITE
                     + ": remove them; write permission on the file controls access");
         }

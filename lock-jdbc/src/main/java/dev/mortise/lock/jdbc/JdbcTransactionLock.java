@@ -21,96 +21,102 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A lock inside the caller's own transaction, in the database that the transaction changes. It is held from the call to
- * the commit or rollback, and ends with exactly that; there is nothing to release, to renew or to lose: a session that
- * is lost loses what the transaction wrote together with the lock. So there is no fencing token, and none is needed.
+ * A lock that belongs to the caller's transaction, in the database that the transaction changes. It is held from the
+ * call until the commit or rollback, and needs no release or renewal. It needs no fencing token either: if the session
+ * is lost, the transaction's writes are lost together with the lock.
  *
  * <pre>{@code
  * try (Connection c = dataSource.getConnection()) {
  *     c.setAutoCommit(false);
  *     c.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
- *     new JdbcTransactionLock().acquire(c, "schema of shop");  // first
- *     if (version(c) < 7) {                                    // read after it, never before
- *         ...                                                  // change it, and the version with it
+ *     new JdbcTransactionLock().acquire(c, "schema of shop");  // lock first
+ *     if (version(c) < 7) {                                    // read only after locking
+ *         ...                                                  // change the schema and its version
  *     }
  *     c.commit();
  * }
  * }</pre>
  *
- * <p>It protects what is written in that transaction, and nothing else. For work outside of it, or longer than a
- * transaction should be, take a lease. The two do not exclude each other, also under one name: this lock has a table and
- * a key space of its own.
+ * <p>The lock protects only what that transaction writes. Use a lease for work outside the transaction, or for work that
+ * takes too long for one. A transaction lock and a lease do not exclude each other, even with the same name, because
+ * they use different tables and advisory keys.
  *
- * <p><b>What is read under the lock.</b> Only statements after the call see what the holder before has committed, and
- * only if the transaction's snapshot is not older than the lock. So where that is not certain, the call is refused,
- * before it locks anything:
+ * <p><b>Isolation.</b> Statements after the call see the previous holder's commits only if the transaction's snapshot is
+ * not older than the lock. Where that is not certain, the call throws before it locks anything:
  *
  * <ul>
- *   <li>PostgreSQL and H2: under READ COMMITTED only. Under REPEATABLE READ and SERIALIZABLE the very statement that waits
- *       for the lock would take the snapshot, before it waits.
- *   <li>MariaDB and MySQL: under REPEATABLE READ, their default, the lock must be the first statement of the transaction;
- *       so one lock a transaction. Under READ COMMITTED and SERIALIZABLE it may come later, and there may be several.
+ *   <li>PostgreSQL and H2 require READ COMMITTED (or READ UNCOMMITTED). Under REPEATABLE READ and SERIALIZABLE, the
+ *       locking statement itself would take the snapshot before it waits.
+ *   <li>On MariaDB and MySQL under REPEATABLE READ, their default, the lock must be the transaction's first statement,
+ *       so a transaction can take only one. Under READ COMMITTED and SERIALIZABLE it can take several, at any time.
  * </ul>
  *
- * <p><b>Statements that commit.</b> On MariaDB, MySQL and H2 a statement that changes the schema ({@code CREATE TABLE}) commits the
- * transaction, and so ends the lock: keep the lock's transaction open on one connection, and run such statements on
- * another. On PostgreSQL they are part of the transaction, as they should be.
+ * <p><b>Statements that commit.</b> On MariaDB, MySQL and H2, a schema change such as {@code CREATE TABLE} commits the
+ * transaction, which ends the lock. Keep the lock's transaction open on one connection, and run such statements on
+ * another. On PostgreSQL they are part of the transaction.
  *
- * <p><b>Savepoints.</b> A rollback to a savepoint that was set before the lock may undo the lock as well: take the lock
- * first.
+ * <p><b>Savepoints.</b> A rollback to a savepoint from before the lock may release the lock, so take the lock first.
  *
- * <p><b>Databases.</b> PostgreSQL, 14 and later: an advisory lock of the transaction; no table, no right and no write is
- * needed, and a name is one lock for the whole database, whatever the schema. It may be behind a proxy that pools
- * transactions. MariaDB, 10.6 and later, MySQL, and H2, 2.2.220 and later: the name's row in the table {@code
- * mortise_transaction_lock}. Create it beforehand from the shipped SQL file, because creating it here would
- * commit the transaction. The table is found as the tables that the transaction changes are. A row is made on first use,
- * inside this transaction, without a race. Replicas and Galera clusters, which would both lock what others do not see,
- * are refused. SQLite has this lock already: begin the transaction by {@code BEGIN IMMEDIATE}.
+ * <p><b>Databases.</b>
  *
- * <p>A transaction that stays open, as of a client that hangs, keeps its locks until the server ends it: let the server
- * do so ({@code idle_in_transaction_session_timeout}, {@code idle_transaction_timeout}). Two transactions that take two
- * locks in different order deadlock: the database ends one of them with an {@link SQLException}; H2, where waiting is
- * asking again, does not, and only the patience ends the wait.
+ * <ul>
+ *   <li>PostgreSQL 14 and later uses a transaction-level advisory lock, which needs no table, privilege or write. A name
+ *       is one lock in the whole database, whatever the schema. It works through a proxy that pools transactions.
+ *       Replicas are refused, because their locks are local.
+ *   <li>MariaDB 10.6 and later, MySQL, and H2 2.2.220 and later lock the name's row in the table
+ *       {@code mortise_transaction_lock}. Create the table beforehand from the bundled SQL file, because creating it here
+ *       would commit the transaction. Its name is resolved in the connection's current schema. A name's first use safely
+ *       inserts its row, inside the transaction. Galera nodes are refused, because their locks are local. Connect to the
+ *       primary: the call does not check for a replica.
+ *   <li>SQLite is not supported, because it already has such a lock: begin the transaction with {@code BEGIN IMMEDIATE}.
+ * </ul>
  *
- * <p>Keeps no state, and may be used by any thread; a connection is used by the calling thread only, within the call.
+ * <p>A transaction that stays open, for example in a hung client, keeps its locks until the server ends it. Set
+ * {@code idle_in_transaction_session_timeout} or {@code idle_transaction_timeout} to limit that. Two transactions that
+ * take two locks in opposite order deadlock, and the database fails one of them with an {@link SQLException}. On H2 the
+ * call polls, so the deadlock is not detected and only the patience ends the wait.
+ *
+ * <p>Instances are stateless and thread-safe. A connection is used only by the calling thread, during the call.
  */
 public final class JdbcTransactionLock {
     static final String TABLE = "mortise_transaction_lock";
 
-    /** As good as without an end, and still to be added to a reading of the clock. */
+    /** An effectively endless wait that can be added to a clock reading without overflow. */
     private static final long FOREVER = Long.MAX_VALUE / 2;
 
     /**
-     * How long a statement may wait inside of the database, so that an interrupt is noticed. Whoever comes back stands at
-     * the end of the queue, so not shorter.
+     * How long one statement waits in the database before the caller checks for an interrupt. It should not be shorter,
+     * because each new statement joins the end of the queue.
      */
     static final long SLICE = TimeUnit.SECONDS.toNanos(2);
 
-    /** A lock for transactions of any database that is served. */
+    /** Creates an instance, which works with every supported database. */
     public JdbcTransactionLock() {}
 
     /**
-     * Locks the name for the rest of the transaction, if it gets it within the patience.
+     * Locks the name for the rest of the transaction, waiting at most for the patience.
      *
-     * <p>If not, the transaction goes on as it was before the call: nothing is locked, nothing is undone, and the settings
-     * for how long statements wait are the caller's again. After an exception from the database roll back; the database
-     * may have done so already.
+     * <p>If the lock is not acquired, the transaction continues as it was before the call: nothing is locked, none of
+     * its work is undone, and its timeout settings are restored. After an {@link SQLException}, roll back; the database
+     * may already have done so.
      *
-     * <p>While it waits, the caller's own limits for statements do not count ({@code lock_timeout}, {@code
-     * statement_timeout}, {@code innodb_lock_wait_timeout}, {@code max_statement_time}, {@code LOCK_TIMEOUT}), only the
-     * patience; a limit of the driver at the socket does, and breaks the connection. An interrupt ends the wait within
-     * about two seconds, or twice PostgreSQL's {@code deadlock_timeout}.
+     * <p>Only the patience limits the wait. The caller's {@code lock_timeout}, {@code statement_timeout},
+     * {@code innodb_lock_wait_timeout}, {@code max_statement_time} and {@code LOCK_TIMEOUT} do not apply. The driver's
+     * socket timeout does apply, and breaks the connection. An interrupt ends the wait within about two seconds, or
+     * within twice PostgreSQL's {@code deadlock_timeout} if that is longer.
      *
-     * @param transaction the caller's connection, with auto-commit off; neither committed nor closed here
-     * @param name what is locked; the rules of the names of leases
-     * @param patience how long to wait; zero to ask once
-     * @return whether the lock is held, until this transaction ends. Again true if it was held by it before
-     * @throws IllegalStateException if auto-commit is on; if the transaction might read what was there before the lock,
-     *     as said above; or if a failed try would undo what the transaction has done ({@code innodb_rollback_on_timeout})
-     * @throws IllegalArgumentException if the name is none, or the patience is negative
-     * @throws InterruptedException if the thread is interrupted while it waits; otherwise as if the patience had ended
-     * @throws SQLFeatureNotSupportedException if the database is none of these, a replica, or a Galera cluster
-     * @throws SQLException as the database throws it
+     * @param transaction the caller's connection, with auto-commit off; this method neither commits nor closes it
+     * @param name the lock's name, which follows the same rules as the name of a lease
+     * @param patience how long to wait; zero makes one attempt
+     * @return true if the transaction now holds the lock, including when it already did
+     * @throws IllegalStateException if auto-commit is on; if the transaction could read a snapshot older than the lock
+     *     (see the class description); or if a failed attempt would roll back the transaction's work
+     *     ({@code innodb_rollback_on_timeout})
+     * @throws IllegalArgumentException if the name is invalid or the patience is negative
+     * @throws InterruptedException if the thread is interrupted while it waits; the transaction is left as after a
+     *     timeout
+     * @throws SQLFeatureNotSupportedException if the database is unsupported, a PostgreSQL replica or a Galera node
+     * @throws SQLException if the database reports an error
      */
     public boolean tryAcquire(Connection transaction, String name, Duration patience)
             throws SQLException, InterruptedException {
@@ -144,10 +150,10 @@ public final class JdbcTransactionLock {
     }
 
     /**
-     * As {@link #tryAcquire}, for as long as it takes.
+     * Locks the name for the rest of the transaction, like {@link #tryAcquire}, but waits without a time limit.
      *
-     * @param transaction the caller's connection, with auto-commit off; neither committed nor closed here
-     * @param name what is locked; the rules of the names of leases
+     * @param transaction the caller's connection, with auto-commit off; this method neither commits nor closes it
+     * @param name the lock's name, which follows the same rules as the name of a lease
      */
     public void acquire(Connection transaction, String name) throws SQLException, InterruptedException {
         if (!tryAcquire(transaction, name, Duration.ofNanos(FOREVER))) {
@@ -184,8 +190,9 @@ public final class JdbcTransactionLock {
     // ---- PostgreSQL ----------------------------------------------------------------------------------------------
 
     /**
-     * By two numbers: these have a key space beside that of the one number which locks of sessions have here, so that no
-     * name of one can be in the way of the other. Part of the format: must never change.
+     * Returns the name's advisory key, which the caller splits into two 32-bit numbers. PostgreSQL keeps such keys
+     * apart from the 64-bit keys of strategy {@code advisory}, so the two cannot collide. The derivation is part of the
+     * layout and must never change.
      */
     static long key(String name) {
         try {
@@ -198,13 +205,17 @@ public final class JdbcTransactionLock {
         }
     }
 
-    /** Databases that call themselves PostgreSQL have these functions and lock nothing; a replica locks for itself. */
+    /**
+     * PostgreSQL-compatible servers may have the lock functions and lock nothing, and a replica's locks are local to
+     * it.
+     */
     private static final String IS_SUPPORTED = "version() LIKE 'PostgreSQL %' AND NOT pg_is_in_recovery()"
             + " AND current_setting('transaction_isolation') LIKE 'read %committed'";
 
     /**
-     * Does not pass those who wait. The rest is for the wait: times in milliseconds, and twice the time after which the
-     * server looks for deadlocks, which it would never do for waits that are all shorter.
+     * Tries the lock without overtaking waiters. It also reads the two timeouts that a wait must restore, and twice
+     * {@code deadlock_timeout} in milliseconds: the server never detects a deadlock if every wait is shorter than that
+     * setting.
      */
     private static final String TRY = "SELECT version(), pg_is_in_recovery(), current_setting('transaction_isolation'),"
             + " current_setting('lock_timeout'), current_setting('statement_timeout'),"
@@ -248,8 +259,8 @@ public final class JdbcTransactionLock {
                 throw new InterruptedException();
             }
             long millis = Math.min(Math.min(slice, Integer.MAX_VALUE), TimeUnit.NANOSECONDS.toMillis(left) + 1);
-            // A statement that fails would end the transaction. In one packet; but apart from the wait, which a driver
-            // that sets savepoints of its own would else undo together with this one.
+            // The savepoint keeps a lock timeout from aborting the transaction. It is sent separately from the wait,
+            // because a driver that sets its own savepoints would otherwise roll it back together with the wait.
             execute(
                     transaction,
                     "SAVEPOINT " + TABLE + "; SET LOCAL lock_timeout = " + millis
@@ -259,7 +270,7 @@ public final class JdbcTransactionLock {
                 execute(transaction, "RELEASE SAVEPOINT " + TABLE);
                 return true;
             }
-            // The settings with it.
+            // The rollback also restores the timeout settings.
             execute(transaction, "ROLLBACK TO SAVEPOINT " + TABLE + "; RELEASE SAVEPOINT " + TABLE);
         }
         return false;
@@ -275,7 +286,7 @@ public final class JdbcTransactionLock {
             if (SqlErrors.state(e).equals("55P03")) {
                 return false;
             }
-            // The transaction is left as the server left it, which takes nothing but a rollback now.
+            // The server has aborted the transaction, so the caller can only roll back.
             throw e;
         }
     }
@@ -294,7 +305,7 @@ public final class JdbcTransactionLock {
 
     private static final int H2_DUPLICATE = 23505;
 
-    /** Others keep the row locked; or changed it while this statement looked. */
+    /** The error codes for a row that another transaction has locked, or has changed during the statement. */
     private static final Set<Integer> H2_BUSY = Set.of(50200, 90131);
 
     private static boolean h2(Connection transaction, String name, long end) throws SQLException, InterruptedException {
@@ -324,12 +335,12 @@ public final class JdbcTransactionLock {
     }
 
     /**
-     * By asking: who waits for a row inside of H2, and the other rolls back to a savepoint meanwhile, keeps a processor busy
-     * until that one's end, whatever the limit of the wait.
+     * Polls for the lock. If the holder rolls back to a savepoint, a wait inside H2 spins until the holder's
+     * transaction ends, regardless of the lock timeout.
      */
     private static boolean h2Wait(Connection transaction, String name, long end)
             throws SQLException, InterruptedException {
-        // For the row that somebody is making. Zero would be H2's own limit.
+        // This limits the wait for a row that another transaction is inserting. Zero would select H2's default.
         execute(transaction, "SET LOCK_TIMEOUT 1");
         while (true) {
             try {
@@ -352,8 +363,8 @@ public final class JdbcTransactionLock {
     }
 
     /**
-     * The row that is there; or the row that is made now, which others can neither make nor lock before this transaction
-     * ends; or the row that somebody else made meanwhile, and has committed.
+     * Locks the existing row, or else inserts it, which blocks others until this transaction ends. If another
+     * transaction has inserted and committed the row meanwhile, locks that row.
      */
     private static boolean h2Lock(Connection transaction, String name) throws SQLException {
         return h2LockRow(transaction, name) || h2MakeRow(transaction, name) || h2LockRow(transaction, name);

@@ -26,11 +26,14 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in a MariaDB database: {@code jdbc:mariadb://host/database}. Found by its scheme; not for users. */
+/**
+ * The provider for MariaDB URLs, such as {@code jdbc:mariadb://host/database}. The client finds it by the URL's scheme,
+ * so applications do not call it.
+ */
 public final class MariaDbProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:mariadb";
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public MariaDbProvider() {}
 
     @Override

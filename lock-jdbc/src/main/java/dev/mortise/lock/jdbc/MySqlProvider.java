@@ -16,11 +16,14 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in a MySQL database: {@code jdbc:mysql://host/database}. Found by its scheme; not for users. */
+/**
+ * The provider for MySQL URLs, such as {@code jdbc:mysql://host/database}. The client finds it by the URL's scheme, so
+ * applications do not call it.
+ */
 public final class MySqlProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:mysql";
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public MySqlProvider() {}
 
     @Override

@@ -21,14 +21,17 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in a PostgreSQL database: {@code jdbc:postgresql://host/database}. Found by its scheme; not for users. */
+/**
+ * The provider for PostgreSQL URLs, such as {@code jdbc:postgresql://host/database}. The client finds it by the URL's
+ * scheme, so applications do not call it.
+ */
 public final class PostgresProvider implements BackendProvider {
     private static final String SCHEME = "jdbc:postgresql";
 
     private static final Option<String> SCHEMA =
             Option.text("schema", "public", "The schema of the table; the same for all clients that share locks.");
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public PostgresProvider() {}
 
     @Override

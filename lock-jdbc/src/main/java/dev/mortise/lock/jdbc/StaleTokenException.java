@@ -4,8 +4,9 @@ import dev.mortise.lock.internal.TokenEpochs;
 import java.util.Objects;
 
 /**
- * A transaction came with a token older than one that the resource has seen: the lock has had another holder since, or
- * has moved to another store. Nothing was read or written; roll the transaction back and give the work up.
+ * Thrown when a transaction's fencing token is older than one that the resource has seen. The lock has since had
+ * another holder, or has moved to another store. The check changed nothing; roll the transaction back and abandon the
+ * work.
  */
 public final class StaleTokenException extends RuntimeException {
     private static final long serialVersionUID = 1;
@@ -38,17 +39,17 @@ public final class StaleTokenException extends RuntimeException {
                         + " another store, or the store lost its data: " + remedy;
     }
 
-    /** The resource asked for. */
+    /** Returns the resource that was checked. */
     public String resource() {
         return resource;
     }
 
-    /** The token that was refused. */
+    /** Returns the token that was rejected. */
     public long token() {
         return token;
     }
 
-    /** The largest token that the resource has seen. */
+    /** Returns the largest token that the resource has seen. */
     public long newest() {
         return newest;
     }

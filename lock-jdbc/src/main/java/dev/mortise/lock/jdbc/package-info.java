@@ -1,8 +1,10 @@
 /**
- * Locks in a relational database, one table and one row a name; now in SQLite.
+ * Locks in PostgreSQL, MariaDB, MySQL, H2 or SQLite, stored as one row per name.
  *
- * <p>Users name the store by its JDBC URL, {@code jdbc:sqlite:/folder/file.db}, and need nothing from here but
- * {@link dev.mortise.lock.jdbc.JdbcFence}, which turns late writes and late reads of a former holder away.
+ * <p>To use them, connect with a JDBC URL such as {@code jdbc:postgresql://host/database}, which needs no class of this
+ * package. {@link dev.mortise.lock.jdbc.JdbcLocks} uses the application's own DataSource instead, and prunes unused
+ * rows. {@link dev.mortise.lock.jdbc.JdbcFence} rejects the transactions of a former holder.
+ * {@link dev.mortise.lock.jdbc.JdbcTransactionLock} locks a name for the rest of a transaction.
  */
 @NullMarked
 package dev.mortise.lock.jdbc;

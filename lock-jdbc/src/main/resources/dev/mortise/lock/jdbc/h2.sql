@@ -1,18 +1,18 @@
--- The tables of Mortise in an H2 database (2.2 or later), format 1. Mortise makes mortise_lock on first use from this very
--- file; run it by hand where a program may not create tables, and for the other two. It then needs SELECT, INSERT and
+-- Mortise's tables for H2 2.2 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the file
+-- yourself if the application may not create tables, or if you use the other two. A client needs SELECT, INSERT and
 -- UPDATE on the tables:
---   GRANT SELECT, INSERT, UPDATE ON mortise_lock TO somebody;
+--   GRANT SELECT, INSERT, UPDATE ON mortise_lock TO some_user;
 --
--- In all tables, names are stored as printable ASCII: a space, a percent sign and every byte of UTF-8 beyond printable
--- ASCII as %XX. Times are milliseconds since 1970 by the clock of the machine that has the database.
+-- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
+-- Times are milliseconds since 1970 by the clock of the database's machine.
 
--- One row a name; a lock that was released keeps its row, because the row keeps the token.
+-- One row per name. A released lock keeps its row, which stores the last token.
 --   format    the version of this layout, 1; rows of another version are refused
---   strategy  table or advisory, of the latest grant; either strategy takes over a free row
+--   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant
---   owner     the owner id of the latest grant; NULL once it was released
---   lease_ms  the length of its lease
---   until_ms  when the lease ends unless it is renewed; from then on the lock is free, whatever owner says
+--   owner     the owner id of the latest grant; NULL after its release
+--   lease_ms  the length of the latest grant's lease
+--   until_ms  when the lease expires unless it is renewed; the lock is then free, even if owner is set
 CREATE TABLE IF NOT EXISTS mortise_lock (
     name VARCHAR(1536) NOT NULL PRIMARY KEY,
     format INTEGER NOT NULL,
@@ -23,13 +23,13 @@ CREATE TABLE IF NOT EXISTS mortise_lock (
     until_ms BIGINT NOT NULL
 );
 
--- JdbcFence: one row a protected resource, with the largest token that a transaction came with.
+-- JdbcFence: one row per protected resource, with the largest token that it has seen.
 CREATE TABLE IF NOT EXISTS mortise_fence (
     resource VARCHAR(1536) NOT NULL PRIMARY KEY,
     token BIGINT NOT NULL CHECK (token > 0)
 );
 
--- JdbcTransactionLock: one row a name that was ever locked, made on first use; locked by a transaction to its end.
+-- JdbcTransactionLock: one row per name, inserted on first use. A transaction locks the row until it ends.
 CREATE TABLE IF NOT EXISTS mortise_transaction_lock (
     name VARCHAR(1536) NOT NULL PRIMARY KEY
 );

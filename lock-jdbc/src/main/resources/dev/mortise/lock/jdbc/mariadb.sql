@@ -1,19 +1,19 @@
--- The tables of Mortise in a MariaDB database (10.6 or later), format 1. Mortise makes mortise_lock on first use from this
--- very file; run it by hand (mariadb app < mariadb.sql) where a program may not create tables, and for the other two. It then
+-- Mortise's tables for MariaDB 10.6 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the
+-- file yourself (mariadb app < mariadb.sql) if the application may not create tables, or if you use the other two. A client
 -- needs SELECT, INSERT and UPDATE on the tables:
---   GRANT SELECT, INSERT, UPDATE ON app.mortise_lock TO 'somebody'@'%';
+--   GRANT SELECT, INSERT, UPDATE ON app.mortise_lock TO 'some_user'@'%';
 --
--- In all tables, names are stored as printable ASCII: a space, a percent sign and every byte of UTF-8 beyond printable
--- ASCII as %XX; compared byte by byte, whatever the database's collation. Times are milliseconds since 1970 by the clock
--- of the server; time zones have no part in them.
+-- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
+-- Names are compared byte by byte, whatever the database's collation.
+-- Times are milliseconds since 1970 by the server's clock, independent of time zones.
 
--- One row a name; a lock that was released keeps its row, because the row keeps the token.
+-- One row per name. A released lock keeps its row, which stores the last token.
 --   format    the version of this layout, 1; rows of another version are refused
---   strategy  table or advisory, of the latest grant; either strategy takes over a free row
+--   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant
---   owner     the owner id of the latest grant; NULL once it was released
---   lease_ms  the length of its lease
---   until_ms  when the lease ends unless it is renewed; from then on the lock is free, whatever owner says
+--   owner     the owner id of the latest grant; NULL after its release
+--   lease_ms  the length of the latest grant's lease
+--   until_ms  when the lease expires unless it is renewed; the lock is then free, even if owner is set
 CREATE TABLE IF NOT EXISTS mortise_lock (
     name varchar(1536) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,
     format int NOT NULL,
@@ -24,13 +24,13 @@ CREATE TABLE IF NOT EXISTS mortise_lock (
     until_ms bigint NOT NULL
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- JdbcFence: one row a protected resource, with the largest token that a transaction came with.
+-- JdbcFence: one row per protected resource, with the largest token that it has seen.
 CREATE TABLE IF NOT EXISTS mortise_fence (
     resource varchar(1536) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,
     token bigint NOT NULL CHECK (token > 0)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
--- JdbcTransactionLock: one row a name that was ever locked, made on first use; locked by a transaction to its end.
+-- JdbcTransactionLock: one row per name, inserted on first use. A transaction locks the row until it ends.
 CREATE TABLE IF NOT EXISTS mortise_transaction_lock (
     name varchar(1536) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;

@@ -1,20 +1,20 @@
--- The tables of Mortise in a PostgreSQL database (14 or later), format 1. Mortise makes each on first use from this very
--- file; run it by hand (psql -f postgresql.sql) where a program may not create tables. It then needs USAGE on the schema
--- and SELECT, INSERT and UPDATE on the tables:
+-- Mortise's tables for PostgreSQL 14 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the
+-- file yourself (psql -f postgresql.sql) if the application may not create tables, or if you use mortise_fence. A client
+-- needs USAGE on the schema, and SELECT, INSERT and UPDATE on the tables:
 --   GRANT SELECT, INSERT, UPDATE ON mortise_lock, mortise_fence TO some_role;
 --
--- In both tables, names are stored as printable ASCII: a space, a percent sign and every byte of UTF-8 beyond printable
--- ASCII as %XX; compared byte by byte, whatever the database's collation. Times are milliseconds since 1970 by the clock
--- of the server.
+-- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
+-- Names are compared byte by byte, whatever the database's collation.
+-- Times are milliseconds since 1970 by the server's clock.
 
--- One row a name; a lock that was released keeps its row, because the row keeps the token. Pages are filled by half, so
--- that a new version of a row finds room beside the old one.
+-- One row per name. A released lock keeps its row, which stores the last token. Pages are left half empty, so
+-- that an updated row fits on the same page.
 --   format    the version of this layout, 1; rows of another version are refused
---   strategy  table or advisory, of the latest grant; either strategy takes over a free row
+--   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant
---   owner     the owner id of the latest grant; NULL once it was released
---   lease_ms  the length of its lease
---   until_ms  when the lease ends unless it is renewed; from then on the lock is free, whatever owner says
+--   owner     the owner id of the latest grant; NULL after its release
+--   lease_ms  the length of the latest grant's lease
+--   until_ms  when the lease expires unless it is renewed; the lock is then free, even if owner is set
 CREATE TABLE IF NOT EXISTS mortise_lock (
     name text COLLATE "C" NOT NULL PRIMARY KEY,
     format integer NOT NULL,
@@ -25,7 +25,7 @@ CREATE TABLE IF NOT EXISTS mortise_lock (
     until_ms bigint NOT NULL
 ) WITH (fillfactor = 50);
 
--- JdbcFence: one row a protected resource, with the largest token that a transaction came with.
+-- JdbcFence: one row per protected resource, with the largest token that it has seen.
 CREATE TABLE IF NOT EXISTS mortise_fence (
     resource text COLLATE "C" NOT NULL PRIMARY KEY,
     token bigint NOT NULL CHECK (token > 0)

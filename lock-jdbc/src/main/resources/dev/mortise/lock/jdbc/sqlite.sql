@@ -1,16 +1,16 @@
--- The tables of Mortise in an SQLite database, format 1. Mortise makes each on first use from this very file; run it by
--- hand (sqlite3 FILE < sqlite.sql) where a program may not create tables.
+-- Mortise's tables for SQLite, format 1. Mortise creates each from this file on first use. Run the file yourself
+-- (sqlite3 FILE < sqlite.sql) if the application may not create tables.
 --
--- In both tables, names are stored as printable ASCII: a space, a percent sign and every byte of UTF-8 beyond printable
--- ASCII as %XX. Times are milliseconds since 1970 by the clock of the machine.
+-- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
+-- Times are milliseconds since 1970 by the machine's clock.
 
--- One row a name; a lock that was released keeps its row, because the row keeps the token.
+-- One row per name. A released lock keeps its row, which stores the last token.
 --   format    the version of this layout, 1; rows of another version are refused
---   strategy  table or advisory, of the latest grant; either strategy takes over a free row
+--   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant
---   owner     the owner id of the latest grant; NULL once it was released
---   lease_ms  the length of its lease
---   until_ms  when the lease ends unless it is renewed; from then on the lock is free, whatever owner says
+--   owner     the owner id of the latest grant; NULL after its release
+--   lease_ms  the length of the latest grant's lease
+--   until_ms  when the lease expires unless it is renewed; the lock is then free, even if owner is set
 CREATE TABLE IF NOT EXISTS mortise_lock (
     name TEXT NOT NULL PRIMARY KEY,
     format INTEGER NOT NULL,
@@ -21,7 +21,7 @@ CREATE TABLE IF NOT EXISTS mortise_lock (
     until_ms INTEGER NOT NULL
 ) WITHOUT ROWID;
 
--- JdbcFence: one row a protected resource, with the largest token that a transaction came with.
+-- JdbcFence: one row per protected resource, with the largest token that it has seen.
 CREATE TABLE IF NOT EXISTS mortise_fence (
     resource TEXT NOT NULL PRIMARY KEY,
     token INTEGER NOT NULL CHECK (typeof(token) = 'integer' AND token > 0)

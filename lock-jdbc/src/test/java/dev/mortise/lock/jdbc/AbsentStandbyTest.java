@@ -63,7 +63,7 @@ class AbsentStandbyTest {
         await().atMost(Duration.ofMinutes(1)).until(threads::isTerminated);
     }
 
-    /** Returns when commits wait. */
+    /** Requires a standby that does not exist, and returns once commits block on it. */
     private void loseTheStandby() {
         server.sql(
                 "CREATE TABLE IF NOT EXISTS witness (n int)",

@@ -23,7 +23,9 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The server's wall clock is stepped under advisory locks. Tokens survive it, exclusion is not promised. */
+/**
+ * Steps the server's wall clock under strategy {@code advisory}. Tokens survive that, but exclusion is not guaranteed.
+ */
 @RealTime
 class AdvisoryClockFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
@@ -64,7 +66,9 @@ class AdvisoryClockFaultTest {
         }
     }
 
-    /** So far from the right time; without a compiler, rows become as much older as the clock would have gone on. */
+    /**
+     * Changes the server clock's offset. Without a C compiler for the clock shim, it shifts the rows' expiry instead.
+     */
     private void step(Duration from, Duration to) {
         if (serverClock.isPresent()) {
             serverClock.get().set(to);
@@ -74,7 +78,7 @@ class AdvisoryClockFaultTest {
         }
     }
 
-    /** The holder was cut off, and nobody asked until the next day: the first one who does gets in, without patience. */
+    /** The holder is cut off and the clock advances a day. The next acquire succeeds without waiting. */
     @Test
     void theNextDay() throws Exception {
         TcpProxy way = scene.way();
@@ -89,12 +93,12 @@ class AdvisoryClockFaultTest {
         assertThat(next.token).isGreaterThan(first.token);
         assertThat(scene.holds.renew(other, next)).isTrue();
         step(DAY, Duration.ZERO);
-        // And back again: its tokens stay the largest.
+        // Tokens still grow after the clock is set back.
         assertThat(scene.holds.release(other, next)).isTrue();
         assertThat(scene.holds.sure(other, "n", LEASE).token).isGreaterThan(next.token);
     }
 
-    /** Set back by a day behind a holder who is gone: nobody waits for a day. */
+    /** The clock is set back a day after the holder's session has ended. The next client does not wait a day. */
     @Test
     void setBack() throws Exception {
         LockBackend holder = scene.client("holder");
@@ -105,11 +109,11 @@ class AdvisoryClockFaultTest {
         step(Duration.ZERO, DAY.negated());
         Hold next = scene.holds.sure(other, "n", LEASE);
         assertThat(next.token).isGreaterThan(first.token);
-        // Not before its time either.
+        // The lock was not granted early either.
         scene.holds.judge(false);
     }
 
-    /** Set back under a holder who lives: renewals go on, and nobody gets in. */
+    /** The clock is set back under a live holder. Its renewals succeed, and no other client acquires the lock. */
     @Test
     void setBackUnderALiveHolder() throws Exception {
         LockBackend holder = scene.client("holder");
@@ -126,7 +130,7 @@ class AdvisoryClockFaultTest {
         scene.holds.judge(false);
     }
 
-    /** Steps both ways all the time: calls end in time, tokens are unique and grow; and all goes on when it is over. */
+    /** While the clock steps in both directions, calls finish in time and tokens grow. Service continues afterwards. */
     @Test
     @Slow("rules 6.3 and 6.5 under CLOCK_FORWARD and CLOCK_BACK")
     void underLoad() throws Exception {

@@ -21,16 +21,16 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
-/** The server is killed right after a grant, again and again: no token is handed out again or falls. */
+/** Repeatedly kills the server right after a grant. No token repeats or decreases. */
 @RealTime
 class AdvisoryCrashTest {
     private static final int CRASHES = TestStore.times(25, 100);
     private static final Duration LEASE = Duration.ofSeconds(30);
 
     /**
-     * What a commit wrote that was not waited for is lost each time: the server writes it late. And it comes back with its
-     * clock an hour behind, so that a token can come from nowhere but the row. A second client is in the middle of something
-     * at each crash; what it was not told does not count, what it was told does.
+     * The WAL writer is delayed, so each crash loses the asynchronous commits. The server restarts with its clock
+     * another hour back, so only the row can make tokens grow. A second client is active during each crash, and only
+     * its confirmed results count.
      */
     @Test
     void tokensOutliveCrashes() throws Exception {
@@ -45,9 +45,8 @@ class AdvisoryCrashTest {
             AtomicBoolean over = new AtomicBoolean();
             Future<?> traffic = threads.submit(() -> {
                 while (!over.get()) {
-                    // Shorter than from crash to crash: a release that is lost leaves an orphan, which each step of the
-                    // clock
-                    // makes begin anew.
+                    // The lease is shorter than the time between crashes. A lost release leaves an orphaned row, whose
+                    // lease restarts with each clock step.
                     Hold hold = scene.holds.sure(busy, "busy", Duration.ofMillis(200));
                     boolean unused = answered(() -> scene.holds.release(busy, hold));
                 }
@@ -61,7 +60,7 @@ class AdvisoryCrashTest {
                 Duration behind = Duration.ofHours(-1 - i);
                 clock.ifPresent(each -> each.set(behind));
                 server.start();
-                // The row remembers its owner.
+                // The row still has its owner.
                 assertThat(answered(() -> client.acquire(Holds.claim("n", LEASE), Duration.ZERO)
                                 .grant()
                                 .isEmpty()))

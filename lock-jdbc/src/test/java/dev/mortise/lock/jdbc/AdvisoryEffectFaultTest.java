@@ -37,8 +37,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Calls that fail behind their effect inside the server: what they left is gone within its bound, through the same client
- * too, and nothing is unlocked twice (PG-03, PG-12, PG-13, PG-14, PG-18, HP-01, RT-05, RT-06, RT-17).
+ * Calls fail after they have had an effect in the server. What they leave behind is freed in time, also for the same
+ * client, and nothing is unlocked twice.
  */
 @RealTime
 class AdvisoryEffectFaultTest {
@@ -63,7 +63,7 @@ class AdvisoryEffectFaultTest {
     @BeforeEach
     void open() {
         scene = new Scene(server);
-        // Makes the table.
+        // The first client creates the table.
         scene.client("first").close();
     }
 
@@ -84,8 +84,8 @@ class AdvisoryEffectFaultTest {
     }
 
     /**
-     * Somebody keeps the name's row locked: the try has the advisory lock, and not the row. It fails in time and says that
-     * it did nothing, and the advisory lock goes free while the row is still locked.
+     * Another transaction locks the row, so an acquire gets only the advisory lock. The acquire fails in time, and the
+     * advisory lock is freed while the row is still locked.
      */
     @Test
     void theRowIsLocked() throws Exception {
@@ -108,7 +108,7 @@ class AdvisoryEffectFaultTest {
                 nothingIsLeft();
                 stranger.rollback();
             }
-            // Nothing comes late, and the same client gets it as well as another.
+            // The failed acquire has no late effect, so this client or another can take the lock.
             Hold after = scene.holds.sure(i == 0 ? other : client, "n", longer);
             assertThat(after.token).isGreaterThan(before.token);
             assertThat(scene.holds.release(i == 0 ? other : client, after)).isTrue();
@@ -117,8 +117,8 @@ class AdvisoryEffectFaultTest {
     }
 
     /**
-     * Somebody locks the row of a held lock: renewals are unknown, and a release fails and is repeated. Its session, of which
-     * nobody knows what it has, is closed at once, and not when the lease is over.
+     * Another transaction locks a holder's row. Renewals are unconfirmed, and a release fails until it is retried. The
+     * holder's session is in an unknown state, so it is closed at once.
      */
     @Test
     void theRowOfAHolderIsLocked() throws Exception {
@@ -133,7 +133,7 @@ class AdvisoryEffectFaultTest {
             try {
                 assertThat(scene.holds.renew(client, first)).isFalse();
             } catch (LockStoreException e) {
-                // Unknown, said in the other way.
+                // An exception also means that the renewal is unconfirmed.
             }
             assertThatThrownBy(() -> scene.holds.release(client, first)).isInstanceOf(LockStoreException.class);
             nothingIsLeft();
@@ -145,7 +145,7 @@ class AdvisoryEffectFaultTest {
         assertThat(scene.holds.renew(other, next)).isTrue();
     }
 
-    /** The reply to each kind of request is lost, the connection with it. */
+    /** Loses the response to each kind of request, together with the connection. */
     @ParameterizedTest
     @ValueSource(strings = {"advisory_lock", "UPDATE", "advisory_unlock", "INSERT"})
     void repliesAreLost(String statement) throws Exception {
@@ -183,8 +183,8 @@ class AdvisoryEffectFaultTest {
     }
 
     /**
-     * Statements are cancelled, sessions are terminated and callers are interrupted at any moment, by roles whose defaults
-     * are as unfit as may be. When all is over nothing is left.
+     * Cancels statements, terminates sessions and interrupts callers at random, under roles with unsuitable default
+     * settings. No advisory lock is left afterwards.
      */
     @Test
     void brokenOffAtAnyMoment() throws Exception {
@@ -225,7 +225,7 @@ class AdvisoryEffectFaultTest {
         return role;
     }
 
-    /** Whatever a session of theirs does now; now and then the session itself. */
+    /** Cancels the clients' running statements at random, and sometimes terminates their sessions. */
     private Void cancel(AtomicBoolean over, AtomicInteger cancelled) throws SQLException, InterruptedException {
         Random random = new Random(3);
         try (Connection connection = server.connect();
@@ -243,7 +243,7 @@ class AdvisoryEffectFaultTest {
         return null;
     }
 
-    /** Takes what nobody else wants, from a thread that is interrupted again and again. */
+    /** Acquires an uncontended name on a thread that is interrupted repeatedly. */
     private Void interrupted(LockBackend client, AtomicBoolean over) throws InterruptedException {
         Random random = new Random(4);
         Thread taker = new Thread(() -> {
@@ -253,7 +253,7 @@ class AdvisoryEffectFaultTest {
                     Optional<Hold> hold = scene.holds.take(client, claim, Duration.ofMillis(100));
                     hold.ifPresent(each -> each.until = Math.min(each.until, System.nanoTime()));
                 } catch (InterruptedException | LockStoreException e) {
-                    // It may have taken effect: released below, as the engine does.
+                    // The acquire may have taken effect, so it is undone below, as the engine would.
                 }
                 undo(client, claim);
             }
@@ -274,12 +274,15 @@ class AdvisoryEffectFaultTest {
                 boolean unused = client.release(claim);
                 return;
             } catch (LockStoreException e) {
-                // Again.
+                // Retry.
             }
         }
     }
 
-    /** A session that somebody else fills the server's table of locks with: said so, and over when he is gone (PG-18). */
+    /**
+     * Another session fills the server's lock table. The error names the setting, and the client recovers when that
+     * session ends.
+     */
     @Test
     void theServersTableOfLocksIsFull() throws Exception {
         LockBackend client = scene.hurriedClient("client");
@@ -303,7 +306,7 @@ class AdvisoryEffectFaultTest {
         assertThat(scene.holds.release(client, held)).isTrue();
     }
 
-    /** No connection left at the server, for this role or for all: said in time; with one free again it goes on (PG-07). */
+    /** At the role's connection limit, an acquire fails with advice. It succeeds after the limit is lifted. */
     @Test
     void noConnectionIsLeft() throws Exception {
         String role = role();
@@ -322,14 +325,17 @@ class AdvisoryEffectFaultTest {
                 .hasMessageContaining("no connection left")
                 .hasMessageContaining("max_connections")
                 .hasMessageNotContaining(role);
-        // What is held needs none: it is renewed on its own.
+        // A held lock renews over its own session, and needs no new connection.
         assertThat(scene.holds.renew(client, held)).isTrue();
         server.sql("ALTER ROLE " + role + " CONNECTION LIMIT -1");
         assertThat(scene.holds.take(client, claim)).isPresent();
         assertThat(scene.holds.renew(client, held)).isTrue();
     }
 
-    /** A stranger's session that has the same key, in either form, keeps nobody out: the row tells who has it (PG-10). */
+    /**
+     * Another application's advisory lock on the same key, as one number or two, blocks no acquire, because the row
+     * decides.
+     */
     @Test
     void strangersWithOurKey() throws Exception {
         LockBackend client = scene.client("client");

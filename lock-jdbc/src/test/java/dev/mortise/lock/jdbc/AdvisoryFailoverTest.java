@@ -27,8 +27,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * A stand-by takes over under load. With a synchronous one nothing is lost, whether the old primary is dead, or lives and is
- * still reached by its clients; with an asynchronous one two can hold a lock, which is not promised, and shown here.
+ * A standby is promoted under load. With a synchronous standby nothing is lost, whether the old primary is dead or
+ * still serves its clients. With an asynchronous one, a lock can have two holders.
  */
 @RealTime
 class AdvisoryFailoverTest {
@@ -36,7 +36,7 @@ class AdvisoryFailoverTest {
     private static final List<String> NAMES = List.of("a", "b", "c");
     private static final Duration SERVICE = Duration.ofSeconds(30);
 
-    /** What a primary needs to have a stand-by; the log is kept for it. */
+    /** The settings that let a standby connect, and that keep enough WAL for it. */
     private static final String[] SETTINGS = {"wal_level=replica", "max_wal_senders=4", "wal_keep_size=64MB"};
 
     private static PostgresServer primary;
@@ -59,7 +59,7 @@ class AdvisoryFailoverTest {
     @BeforeEach
     void open() {
         scene = new Scene(primary);
-        // Makes the table.
+        // The first client creates the table.
         scene.client("first").close();
         replication = scene.way();
         standby = PostgresServer.standby(replication.port(), SETTINGS);
@@ -79,7 +79,7 @@ class AdvisoryFailoverTest {
         await().until(() -> "sync".equals(primary.text("SELECT sync_state FROM pg_stat_replication")));
     }
 
-    /** Of both, and asked again which of them is the primary without the driver's pause of ten seconds. */
+    /** Opens a client of both servers, without the driver's ten-second cache of which is the primary. */
     private LockBackend ofBoth(String client) {
         return of("jdbc:postgresql://127.0.0.1:" + primary.port() + ",127.0.0.1:" + standby.port()
                 + "/postgres?targetServerType=primary&hostRecheckSeconds=0&ApplicationName=" + client);
@@ -99,7 +99,7 @@ class AdvisoryFailoverTest {
         return load;
     }
 
-    /** Holders who count on what the dead primary gave them keep it, and tokens go on where they were. */
+    /** Leases from the dead primary stay exclusive, and tokens keep growing. */
     @Test
     void synchronousAndTheOldOneIsDead() throws Exception {
         synchronous();
@@ -124,8 +124,8 @@ class AdvisoryFailoverTest {
     }
 
     /**
-     * The old primary is cut off from the new one, and not from its clients: it confirms nothing any more, neither a grant
-     * nor a renewal, also when somebody breaks off its waits for the stand-by, whose commits then succeed with a warning.
+     * The old primary is cut off from the new one, but not from its clients. It confirms no grant or renewal, even when
+     * a cancelled wait for the standby lets a commit succeed with a warning.
      */
     @Test
     void synchronousAndTheOldOneLives() throws Exception {
@@ -156,7 +156,7 @@ class AdvisoryFailoverTest {
                         try {
                             boolean unused = scene.holds.renew(old, hold);
                         } catch (LockStoreException e) {
-                            // Unknown.
+                            // The renewal's outcome is unknown.
                         }
                     }
                     TimeUnit.MILLISECONDS.sleep(50);
@@ -172,11 +172,11 @@ class AdvisoryFailoverTest {
                 }
                 renewals.get(30, TimeUnit.SECONDS);
                 here.awaitService(SERVICE);
-                // One may have been on its way when it was cut off.
+                // A few grants may have been in flight when replication was cut.
                 assertThat(there.grants(0) + there.grants(1) - before).isLessThanOrEqualTo(4);
             }
         } finally {
-            // Before the old one need not ask the stand-by any more.
+            // Stop the load before the old primary stops requiring a standby.
             there.close();
             over.set(true);
             if (cancels != null) {
@@ -187,8 +187,8 @@ class AdvisoryFailoverTest {
     }
 
     /**
-     * An asynchronous stand-by lacks the last grants: it gives the same lock to somebody else, and the old primary, if it
-     * lives, goes on too. So neither exclusion nor tokens are promised through a failover.
+     * An asynchronous standby lacks the last grants and grants the same lock again, while the old primary continues
+     * too. Neither exclusion nor tokens are therefore guaranteed across a failover.
      */
     @Test
     void asynchronous() throws Exception {
@@ -197,7 +197,7 @@ class AdvisoryFailoverTest {
         assertThat(scene.holds.release(old, before)).isTrue();
         await().until(() ->
                 "t".equals(primary.text("SELECT replay_lsn >= pg_current_wal_insert_lsn() FROM pg_stat_replication")));
-        // Its log does not reach the stand-by any more.
+        // The primary's WAL no longer reaches the standby.
         replication.replies(TcpProxy.Mode.HOLD);
         Duration longer = Duration.ofSeconds(30);
         Hold first = scene.holds.sure(old, "n", longer);
@@ -205,11 +205,11 @@ class AdvisoryFailoverTest {
         LockBackend client = of(standby, "new");
         Hold second = scene.holds.sure(client, "n", longer);
         assertThat(first.until - second.given).as("both count on it").isPositive();
-        // By the floor in the clock, where the servers' clocks agree.
+        // The token still grows, because it is at least the clock, and the servers' clocks agree.
         assertThat(second.token).isGreaterThan(first.token);
         assertThat(scene.holds.renew(old, first)).isTrue();
         assertThat(scene.holds.renew(client, second)).isTrue();
-        // The old one goes on with tokens of its own.
+        // The old primary keeps issuing its own tokens.
         assertThat(scene.holds.release(old, first)).isTrue();
         Hold third = scene.holds.sure(old, "n", longer);
         assertThat(third.token).isGreaterThan(first.token);

@@ -4,7 +4,7 @@ import dev.mortise.lock.RealTime;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 
-/** On PostgreSQL. What was committed and need not wait for the disk is lost with the memory, if the server loses that. */
+/** Runs the advisory fault tests on PostgreSQL. The WAL writer is delayed, so a crash loses asynchronous commits. */
 @RealTime
 class AdvisoryFaultTest extends AdvisoryFaults {
     private static PostgresServer server;

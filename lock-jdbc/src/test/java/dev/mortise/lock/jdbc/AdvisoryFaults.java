@@ -35,22 +35,22 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Sessions end while their holders live and count on their locks, and holders end while their sessions live: nobody gets in
- * beside a holder, and nobody waits longer than the lease for one who is gone (PG-02, PG-04, RT-11, RT-12, XB-04).
+ * Sessions end while their holders live, and holders die while their sessions live. A lock never has two holders, and
+ * no waiter waits much longer than a dead holder's lease.
  */
 abstract class AdvisoryFaults {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    /** Does not end within a test, however busy the machine is. */
+    /** A lease that outlasts any test, however busy the machine is. */
     private static final Duration LONG = Duration.ofMinutes(1);
 
-    /** Of a process of its own, which must not be late with a renewal because the machine is busy. */
+    /** The lease of a child process, long enough that a busy machine does not make it miss a renewal. */
     private static final Duration CHILD_LEASE = Duration.ofMillis(1800);
 
-    /** With which the server ends an idle session after its time is up. */
+    /** How late the server may be in ending an idle session. */
     private static final Duration LAG = Duration.ofSeconds(1);
 
-    /** In which somebody else notices, and takes it. */
+    /** The time that another client may need to notice a free lock and acquire it. */
     private static final Duration TAKE = Duration.ofSeconds(2);
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
@@ -73,7 +73,7 @@ abstract class AdvisoryFaults {
         }
     }
 
-    /** What takes a session from its holder. Broken connections, and servers that stand still, are the kit's to cause. */
+    /** Faults that end a holder's session. The kit covers broken connections and paused servers. */
     enum Fault {
         TERMINATED {
             @Override
@@ -81,7 +81,7 @@ abstract class AdvisoryFaults {
                 scene.terminate("holder");
             }
         },
-        /** The holder's, where it has one of its own. */
+        /** Kills the server process of the holder's session, or the whole server if it has only one process. */
         PROCESS_KILLED {
             @Override
             void strike(AdvisoryScene scene) {
@@ -104,7 +104,10 @@ abstract class AdvisoryFaults {
         abstract void strike(AdvisoryScene scene);
     }
 
-    /** The holder lives and believes; it renews nothing, and knows nothing. The next one is in after it, and soon after. */
+    /**
+     * The holder neither renews nor notices the loss of its session. The next client acquires soon after the lease
+     * ends, and not before.
+     */
     @ParameterizedTest
     @EnumSource(Fault.class)
     void theSessionIsLost(Fault fault) throws Exception {
@@ -119,7 +122,7 @@ abstract class AdvisoryFaults {
                 .until(() -> scene.sessions("holder", true).isEmpty());
         Hold next = scene.holds.sure(other, "n", LONG);
         struck.assertWithin(LEASE.plus(TAKE));
-        // The old one neither gets it back nor disturbs the new one.
+        // The former holder can neither renew nor disturb the new one.
         assertThat(unless(() -> scene.holds.renew(holder, first))).isFalse();
         assertThat(unless(() -> holder.release(first.claim))).isFalse();
         assertThat(scene.holds.renew(other, next)).isTrue();
@@ -147,7 +150,7 @@ abstract class AdvisoryFaults {
                 .isGreaterThan(ticket.token());
     }
 
-    /** What has no answer is asked again: a connection that was lost is made anew. */
+    /** Retries the call until it returns, which reconnects after a lost connection. */
     private static boolean unless(java.util.concurrent.Callable<Boolean> call) {
         return await().atMost(Duration.ofSeconds(20))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
@@ -155,7 +158,7 @@ abstract class AdvisoryFaults {
                 .get(0);
     }
 
-    /** The same, while the holder renews: whatever it is told, it is true. */
+    /** The session is lost while the holder renews. Every renewal that is confirmed must be valid. */
     @ParameterizedTest
     @EnumSource(Fault.class)
     void theSessionIsLostUnderRenewals(Fault fault) throws Exception {
@@ -167,7 +170,7 @@ abstract class AdvisoryFaults {
                 try {
                     boolean unused = scene.holds.renew(holder, first);
                 } catch (LockStoreException e) {
-                    // Unknown.
+                    // The renewal's outcome is unknown.
                 }
                 TimeUnit.MILLISECONDS.sleep(LEASE.toMillis() / 10);
             }
@@ -178,7 +181,7 @@ abstract class AdvisoryFaults {
         Hold[] next = new Hold[1];
         Future<?> taking = threads.submit(() -> next[0] = scene.holds.sure(other, "n", LEASE));
         fault.strike(scene);
-        // If the claim went on, over another session, its holder keeps it until it is made to stop.
+        // If the claim survived on another session, its holder keeps it until the release below.
         long later = System.nanoTime() + LEASE.multipliedBy(2).toNanos();
         await().atMost(Duration.ofSeconds(20))
                 .pollInterval(Duration.ofMillis(5))
@@ -189,10 +192,10 @@ abstract class AdvisoryFaults {
             try {
                 released = scene.holds.release(holder, first);
             } catch (LockStoreException e) {
-                // It may have been the one that ended it.
+                // The failed release may have ended the claim.
                 released = unless(() -> holder.release(first.claim)) || e.mayHaveTakenEffect();
             }
-            // On a slow machine its lease may be over by itself.
+            // On a slow machine the lease may already have expired.
             assertThat(released || System.nanoTime() - end >= 0).isTrue();
         }
         taking.get(20, TimeUnit.SECONDS);
@@ -201,8 +204,8 @@ abstract class AdvisoryFaults {
     }
 
     /**
-     * A renewal counts when it is answered: also if the memory of the server is lost right after that, and with it every
-     * commit that did not wait for the disk. A killed process does not change when the server began.
+     * A confirmed renewal survives an immediate crash, which loses all asynchronous commits. Killing one process does
+     * not change the server's start time, so that cannot reveal the crash.
      */
     @ParameterizedTest
     @EnumSource(
@@ -222,14 +225,14 @@ abstract class AdvisoryFaults {
         }
     }
 
-    /** Clients that take, renew and release all the time, through one fault after the other. */
+    /** Clients acquire, renew and release continuously through a series of faults. */
     @Test
     @Slow("rules 6.2 to 6.5 under the network faults and SERVER_KILLED")
     void underLoad() throws Exception {
         TcpProxy way = scene.way();
         List<LockBackend> clients =
                 List.of(scene.hurriedClient("holder"), scene.client(way, "holder2"), scene.hurriedClient("holder3"));
-        // A session that is lost may take its claim with it, before its time.
+        // A lost session may end its claim early.
         try (Load load = new Load(
                 scene.holds,
                 clients,
@@ -251,8 +254,8 @@ abstract class AdvisoryFaults {
     }
 
     /**
-     * Holders in processes of their own: one is stopped, one is killed, one is cut off and never heard of again. The server
-     * ends their sessions by its own clock; whoever asks then gets in, also if nobody has asked before.
+     * Of three holder processes, one is paused, one killed and one cut off. The server ends their sessions by its own
+     * clock. The next acquire then succeeds, whether or not any client polled before.
      */
     @Test
     @Slow("rule 3.1 with paused and killed client processes; rule 6.4 under NETWORK_GONE")
@@ -316,10 +319,10 @@ abstract class AdvisoryFaults {
                     });
             await().until(() -> gone.elapsed().compareTo(CHILD_LEASE.plus(TAKE)) > 0);
             for (String kind : kinds) {
-                // The first to look, long after, once.
+                // The first attempt on this name, long after the fault, succeeds at once.
                 assertThat(scene.holds.take(late, kind + "-alone", CHILD_LEASE)).isPresent();
             }
-            // By what they said last; a holder that cannot say any more was not told of more either.
+            // Each new grant must follow the last deadline that the child printed.
             for (String kind : kinds) {
                 listen(children.get(kind), said.get(kind));
                 for (String line : said.get(kind)) {
@@ -332,14 +335,14 @@ abstract class AdvisoryFaults {
                     }
                 }
             }
-            // Those that go on have lost everything, and cannot end what the next one has.
+            // The resumed holders have lost their locks, and cannot release the new holder's.
             long back = System.nanoTime();
             children.get("stopped").signal("CONT");
             cutOff.heal();
             for (String kind : List.of("stopped", "cut")) {
                 List<String> rest = children.get(kind).rest();
                 assertThat(rest).contains("LOST " + kind + "-watched false", "LOST " + kind + "-alone false");
-                // The server may have answered one just before, which is told of now: it ended long ago.
+                // A renewal from just before the fault may be printed late, but its lease must be over.
                 assertThat(rest)
                         .filteredOn(line -> line.startsWith("RENEW"))
                         .allSatisfy(line -> assertThat(back - Long.parseLong(line.split(" ", -1)[3]))
@@ -357,7 +360,7 @@ abstract class AdvisoryFaults {
         }
     }
 
-    /** Failures of one name behind each other, with leases of every length, over sessions that are used again. */
+    /** Successive holders of one name fail, with varying leases and reused sessions. */
     @Test
     void chainsOfFailures() throws Exception {
         List<Future<?>> all = new ArrayList<>();
@@ -379,7 +382,8 @@ abstract class AdvisoryFaults {
                     Stopwatch asked = Stopwatch.start();
                     Hold hold = scene.holds.sure(clients.get(client), name, lease);
                     if (last != null) {
-                        // By the lease of the one before, and of a try of this one that had no answer.
+                        // The wait may last for the previous lease, plus that of an own attempt whose response was
+                        // lost.
                         asked.assertWithin(last.claim.lease().plus(lease).plus(TAKE));
                     }
                     last = hold;
@@ -387,7 +391,7 @@ abstract class AdvisoryFaults {
                         case 0 -> ways.get(client).cut();
                         case 1 -> scene.terminate("holder");
                         default -> {
-                            // Nobody renews it.
+                            // The lease expires without a renewal.
                         }
                     }
                 }
@@ -399,7 +403,9 @@ abstract class AdvisoryFaults {
         }
     }
 
-    /** One that is cut off while it waits in the server's queue is given the lock there, and is passed over in time. */
+    /**
+     * A waiter that is cut off in the server's queue receives the advisory lock. Another client still acquires in time.
+     */
     @Test
     @Slow("liveness; rule 6.4 under NETWORK_GONE")
     void aWaiterIsCutOff() throws Exception {
@@ -428,7 +434,7 @@ abstract class AdvisoryFaults {
         assertThat(unless(() -> lost.release(claim))).isFalse();
     }
 
-    /** From one client to the other through the server's queue: soon, because it was released, and not when the lease ends. */
+    /** Hand-offs through the server's queue happen at the release, not when the lease ends. */
     @Test
     void handOffs() throws Exception {
         LockBackend[] clients = {scene.client("one"), scene.client("two"), scene.client("three")};

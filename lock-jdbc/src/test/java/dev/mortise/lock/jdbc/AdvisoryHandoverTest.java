@@ -33,7 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** A hand-over frees the advisory lock and its session, while the row keeps every waiter out. */
+/** A hand-over frees the advisory lock and its session, while the row still excludes all waiters. */
 @ParameterizedClass
 @MethodSource("kinds")
 class AdvisoryHandoverTest {

@@ -15,11 +15,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
-/** Takes locks and keeps them, telling of each renewal, until it is killed or has lost them all; then tells what is left. */
+/**
+ * A child process that holds locks and prints each renewal. When it has lost them all, it prints the result of
+ * releasing each.
+ */
 final class AdvisoryHolder {
     private AdvisoryHolder() {}
 
-    /** Arguments: the store, its options with commas between, the lease in milliseconds, the names. */
+    /** Takes the store's URL, its comma-separated options, the lease in milliseconds, and the names. */
     public static void main(String[] arguments) throws InterruptedException {
         Map<String, String> options = new HashMap<>();
         for (String option : arguments[1].split(",", -1)) {
@@ -70,7 +73,7 @@ final class AdvisoryHolder {
         client.close();
     }
 
-    /** A busy machine may take longer than a call may to load what a first connection needs. */
+    /** Retries, because on a busy machine the class loading for a first connection can exceed the call timeout. */
     private static LockBackend opened(StoreUri uri) {
         while (true) {
             try {
@@ -82,7 +85,10 @@ final class AdvisoryHolder {
         }
     }
 
-    /** Held and renewed once; a busy machine may take longer than a lease to load what a first renewal needs. */
+    /**
+     * Acquires all names and renews them once. Retries, because on a busy machine the first renewal can take longer
+     * than a lease.
+     */
     private static List<Grant> taken(LockBackend client, List<String> names, Duration lease)
             throws InterruptedException {
         for (int i = 0; ; i++) {
@@ -100,13 +106,13 @@ final class AdvisoryHolder {
                     return live;
                 }
             } catch (LockStoreException e) {
-                // Again.
+                // Release the claims below, and retry.
             }
             for (Claim claim : claims) {
                 try {
                     boolean unused = client.release(claim);
                 } catch (LockStoreException e) {
-                    // It ends by itself.
+                    // The claim will expire.
                 }
             }
         }

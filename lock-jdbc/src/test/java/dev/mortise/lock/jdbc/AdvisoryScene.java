@@ -17,8 +17,8 @@ import java.util.TreeMap;
 import java.util.concurrent.Callable;
 
 /**
- * A server that a test breaks: clients with a network of their own each, what they were granted, and what an administrator
- * sees of their advisory locks, over a connection that is none of theirs.
+ * A fixture for fault tests. It opens clients, optionally through proxies, records their grants, and inspects their
+ * advisory locks over an administrator's connection.
  */
 abstract class AdvisoryScene implements AutoCloseable {
     /** The call timeout of a client whose calls a fault makes time out. */
@@ -31,10 +31,10 @@ abstract class AdvisoryScene implements AutoCloseable {
 
     abstract int port();
 
-    /** Of a client that its sessions are known by. */
+    /** Returns the URL for the named client. The URL or the options make its sessions identifiable. */
     abstract String url(int port, String client);
 
-    /** Those of that client. */
+    /** Returns the options for the named client. */
     abstract Map<String, String> options(String client);
 
     /** The server's sessions that have an advisory lock, or wait for one, for this client. */
@@ -43,16 +43,16 @@ abstract class AdvisoryScene implements AutoCloseable {
     /** Ends the sessions of this client that have an advisory lock, as an administrator would. */
     abstract void terminate(String client);
 
-    /** Kills a process of the server that works for this client, or the server; it works again when this returns. */
+    /** Kills a server process that serves this client, or the whole server. Returns when the server has recovered. */
     abstract void killProcess(String client);
 
-    /** In good order. */
+    /** Shuts the server down cleanly, and starts it again. */
     abstract void restart();
 
-    /** Kills it, and starts it again. */
+    /** Kills the server, and starts it again. */
     abstract void crash();
 
-    /** A network to the server. */
+    /** Returns a new TCP proxy to the server. */
     TcpProxy way() {
         try {
             TcpProxy way = new TcpProxy(port());
@@ -87,14 +87,14 @@ abstract class AdvisoryScene implements AutoCloseable {
         return surely(() -> open(way.port(), client, SHORT_TIMEOUT));
     }
 
-    /** Opened again if a busy machine has not come round to it in the time of a call. */
+    /** Retries opening a client, because a busy machine may exceed the call timeout. */
     static LockBackend surely(Callable<LockBackend> open) {
         return await().atMost(Duration.ofSeconds(60))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
                 .until(open, client -> true);
     }
 
-    /** Exclusion and tokens, by what was written down. */
+    /** Checks the recorded holds for exclusion and token order. */
     void sound() {
         holds.judge(false);
     }

@@ -103,7 +103,7 @@ class ApplicationSourceTest {
         };
     }
 
-    /** As transaction-aware and single-connection DataSources hand it out. */
+    /** Wraps the connection to ignore {@code close}, as transaction-aware and single-connection DataSources do. */
     private static Connection ignoringClose(Connection connection) {
         return (Connection) Proxy.newProxyInstance(
                 Connection.class.getClassLoader(), new Class<?>[] {Connection.class}, (self, method, arguments) -> {
@@ -135,7 +135,7 @@ class ApplicationSourceTest {
         HikariDataSource pool = pool(store);
         pool.setAutoCommit(false);
         if (kind == TestStore.Kind.POSTGRESQL) {
-            // HikariCP cannot set it there after its own test query.
+            // On PostgreSQL, HikariCP cannot set the isolation after its own test query.
             pool.setConnectionInitSql("SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL " + isolation);
         } else {
             pool.setTransactionIsolation("TRANSACTION_" + isolation.replace(' ', '_'));

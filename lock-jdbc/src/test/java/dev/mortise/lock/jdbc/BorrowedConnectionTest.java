@@ -49,7 +49,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 class BorrowedConnectionTest {
     private static final String TEXT = "C:\\temp\\it's";
 
-    /** Each has one connection, and otherwise its default settings. */
+    /** The pools under test. Each has one connection, and otherwise its default settings. */
     enum Pool {
         HIKARI,
         TOMCAT,
@@ -145,11 +145,11 @@ class BorrowedConnectionTest {
         }
     }
 
-    /** What the driver and the server say about the pool's connection. */
+    /** Returns the settings of the pool's connection, as the driver and the server report them. */
     private Map<String, String> state() {
         Map<String, String> state = new TreeMap<>();
         try (Connection connection = pool.getConnection()) {
-            // First, because any other response would repair the driver's quoting.
+            // This must be the first query, because any other response would repair the driver's quoting.
             assertThat(echo(connection)).isEqualTo(TEXT);
             state.put(
                     "driver",

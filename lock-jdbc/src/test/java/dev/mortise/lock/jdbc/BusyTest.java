@@ -38,7 +38,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Somebody else keeps a write transaction open in the file: every call is bounded, and its outcome right. */
+/**
+ * Another connection keeps a write transaction open in the SQLite file. Every call ends in time and reports the right
+ * outcome.
+ */
 @RealTime
 class BusyTest {
     private static final Duration SHORT = Duration.ofMillis(300);
@@ -83,7 +86,7 @@ class BusyTest {
         return failure;
     }
 
-    /** Runs the call while the stranger holds his lock, which he gives up when the call has waited for a while. */
+    /** Runs the call while another connection holds the write lock, and commits after the call has waited briefly. */
     private <T> T meanwhile(String kind, Callable<T> call) throws Exception {
         begin(kind);
         Future<T> future = threads.submit(call);
@@ -94,14 +97,14 @@ class BusyTest {
         return future.get(10, TimeUnit.SECONDS);
     }
 
-    /** For less than the call timeout: each call waits for its turn, and does what it would have done. */
+    /** If the file is busy for less than the call timeout, each call waits and then succeeds. */
     @ParameterizedTest
     @ValueSource(strings = {"IMMEDIATE", "EXCLUSIVE"})
     void aWhile(String kind) throws Exception {
         LockBackend client = store.client(LONG);
         long begun = System.nanoTime();
         Grant grant = meanwhile(kind, () -> granted(client, claim("n")));
-        // Not from the first, refused send: since would be too old by the whole wait.
+        // The lease counts from the successful attempt, not from the first refused one.
         assertThat(grant.since() - begun).isGreaterThanOrEqualTo(SHORT.toNanos());
         long before = System.nanoTime();
         Grant renewed =
@@ -111,7 +114,9 @@ class BusyTest {
         assertThat(meanwhile(kind, () -> client.release(heir.claim()))).isTrue();
     }
 
-    /** For longer: an exception within the call timeout that says nothing was done, and so it is. */
+    /**
+     * If the file is busy for longer than the call timeout, each call fails in time and correctly reports no effect.
+     */
     @ParameterizedTest
     @ValueSource(strings = {"IMMEDIATE", "EXCLUSIVE"})
     void tooLong(String kind) throws Exception {
@@ -133,7 +138,7 @@ class BusyTest {
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** An acquire may wait for its turn within its patience as well, and not beyond both. */
+    /** An acquire waits for the write lock for its patience plus the call timeout, and no longer. */
     @Test
     void patience() throws Exception {
         LockBackend client = store.client(SHORT);
@@ -155,7 +160,7 @@ class BusyTest {
         commit();
     }
 
-    /** An acquire that waits for its turn does not keep the connection: other calls of the client go on (RT-10). */
+    /** An acquire that waits for the write lock does not occupy the connection, so the client's other calls proceed. */
     @Test
     void waitingHoldsUpNobody() throws Exception {
         LockBackend client = store.client(LONG);
@@ -170,7 +175,7 @@ class BusyTest {
         assertThat(waiting.get(10, TimeUnit.SECONDS).grant()).isPresent();
     }
 
-    /** Close ends a call that waits, however long it wanted to. */
+    /** Closing the client ends a waiting call, whatever its patience. */
     @Test
     void closeEndsWaits() throws Exception {
         LockBackend client = store.client(LONG);
@@ -185,7 +190,10 @@ class BusyTest {
         commit();
     }
 
-    /** A statement that hangs in the disk: the other calls of the client and close are bounded, and it is closed at last. */
+    /**
+     * While a statement hangs on the disk, other calls and close still end in time. The connection closes when the
+     * statement returns.
+     */
     @Test
     void hangingDisk() throws Exception {
         CountDownLatch hangs = new CountDownLatch(1);
@@ -219,7 +227,7 @@ class BusyTest {
         await().until(() -> used.get().isClosed());
     }
 
-    /** An interrupt ends the wait of an acquire, and nothing is left. */
+    /** An interrupt ends an acquire's wait, and leaves no claim behind. */
     @Test
     void interruptEndsTheWait() throws Exception {
         LockBackend client = store.client(LONG);
@@ -235,7 +243,10 @@ class BusyTest {
         granted(client, claim("n"));
     }
 
-    /** Interrupted at any moment, 200 times, with others about: the caller's release leaves nothing, a fresh one gets in. */
+    /**
+     * Interrupts 200 acquires at random moments under contention. After the caller's release, a new claim always
+     * succeeds.
+     */
     @Test
     void interruptedAtAnyMoment() throws Exception {
         LockBackend client = store.client(LONG);
@@ -280,7 +291,7 @@ class BusyTest {
         noise.cancel(true);
     }
 
-    /** A user's deferred transactions, which read and then write, disturb no lock call (design: 843 of 1,200 failed). */
+    /** The application's deferred transactions, which read and then write, make no lock call fail. */
     @Test
     void deferredTransactionsOfOthers() throws Exception {
         store.change("CREATE TABLE account (id INTEGER PRIMARY KEY, cents INTEGER)");
@@ -313,7 +324,7 @@ class BusyTest {
         user.cancel(true);
     }
 
-    /** A caller's open or rolled back transaction has no part in a lock call (RT-05, RT-21). */
+    /** A lock call is independent of the caller's open or rolled back transaction. */
     @Test
     void transactionsOfTheCaller() throws Exception {
         LockBackend client = store.client();

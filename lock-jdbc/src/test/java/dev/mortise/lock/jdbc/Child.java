@@ -15,7 +15,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 
-/** A JVM of its own. Ended by its process, never by name. */
+/** A child JVM, which is killed through its process handle and never by name. */
 final class Child implements AutoCloseable {
     private final Process process;
     private final BlockingQueue<String> lines = new LinkedBlockingQueue<>();
@@ -37,12 +37,12 @@ final class Child implements AutoCloseable {
         reader.start();
     }
 
-    /** Runs {@code main} with the class path of this JVM. Its standard error goes where its output goes. */
+    /** Runs {@code main} with this JVM's class path. Its standard error is merged into its output. */
     static Child start(List<String> jvmOptions, Class<?> main, String... arguments) throws IOException {
         return start(Map.of(), jvmOptions, main, arguments);
     }
 
-    /** With these variables in its environment. */
+    /** Runs {@code main} with additional environment variables. */
     static Child start(Map<String, String> more, List<String> jvmOptions, Class<?> main, String... arguments)
             throws IOException {
         List<String> command = new ArrayList<>();
@@ -50,10 +50,10 @@ final class Child implements AutoCloseable {
         command.addAll(
                 List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path")));
         if (Runtime.version().feature() >= 22) {
-            // Else these print a warning where the driver loads its native library.
+            // Without this flag, these JVMs print a warning when the driver loads its native library.
             command.add("--enable-native-access=ALL-UNNAMED");
         }
-        // A connection pool of the tests brings its logging, which would say here that it goes nowhere.
+        // Keep SLF4J, which the connection pools use, from warning that it has no provider.
         command.add("-Dslf4j.internal.verbosity=ERROR");
         command.addAll(jvmOptions);
         command.add(main.getName());
@@ -65,7 +65,7 @@ final class Child implements AutoCloseable {
         return new Child(builder.start());
     }
 
-    /** The next line, or null if none comes within this time or the child has ended. */
+    /** Returns the next line, or null after the timeout or if the child has ended. */
     String line(long millis) throws InterruptedException {
         long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(millis);
         while (true) {
@@ -76,7 +76,7 @@ final class Child implements AutoCloseable {
         }
     }
 
-    /** All lines until the child has ended. */
+    /** Waits for the child to end, and returns its remaining lines. */
     List<String> rest() throws InterruptedException {
         if (!process.waitFor(60, TimeUnit.SECONDS)) {
             throw new AssertionError("the child does not end");
@@ -87,12 +87,12 @@ final class Child implements AutoCloseable {
         return all;
     }
 
-    /** STOP or CONT. */
+    /** Sends the signal STOP or CONT. */
     void signal(String name) {
         Faults.signal(name, process.pid());
     }
 
-    /** What it has said is still there to be read: Process.destroyForcibly would close the stream at this end. */
+    /** Kills the child and leaves its output readable. {@code Process.destroyForcibly} would close the stream. */
     void kill() throws InterruptedException {
         process.toHandle().destroyForcibly();
         process.waitFor();

@@ -24,7 +24,7 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What steps of the database's clock do. */
+/** Tests the effects of steps of the database's clock. */
 @ParameterizedClass
 @MethodSource("kinds")
 @RealTime
@@ -54,7 +54,10 @@ class ClockTest {
         store.close();
     }
 
-    /** The clock was set back by a year after a grant: losers cut the row to one lease, and the lock comes free. */
+    /**
+     * The clock is set back a year after a grant. A refused acquire cuts the expiry to one lease, so the lock becomes
+     * free.
+     */
     @Test
     void setBack() throws Exception {
         Grant grant = granted(a, claim("n", Duration.ofMillis(400)));
@@ -62,17 +65,17 @@ class ClockTest {
         Duration rest = attempt(b, claim("n")).rest().orElseThrow();
         assertThat(rest).isLessThanOrEqualTo(Duration.ofMillis(401));
         assertThat(left()).isLessThanOrEqualTo(401);
-        // By the ticker the holder's lease is over before anybody gets in.
+        // By the ticker, the holder's lease ends before the next grant.
         Claim next = claim("n");
         await().pollInterval(Duration.ofMillis(5)).until(() -> acquire(b, next).isPresent());
         assertThat(System.nanoTime() - grant.since()).isGreaterThanOrEqualTo(400_000_000L);
         assertThat(a.renew(List.of(grant)).ended()).hasSize(1);
     }
 
-    /** The same, while the holder lives: his renewals go on, and nobody gets in. */
+    /** The clock is set back under a live holder. Its renewals succeed, and no other client acquires the lock. */
     @Test
     void setBackUnderALiveHolder() throws Exception {
-        // Longer than any pause of this machine between two renewals.
+        // The lease outlasts any pause of this machine between two renewals.
         Grant grant = granted(a, claim("n", Duration.ofSeconds(30)));
         store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR);
         for (int i = 0; i < 30; i++) {
@@ -82,7 +85,7 @@ class ClockTest {
         }
     }
 
-    /** A claim with the longest lease is not cut by a loser: only what lies more than one lease ahead is. */
+    /** A refused acquire does not cut even the longest lease. It cuts only an expiry more than one lease ahead. */
     @Test
     void liveRowsAreNotCut() throws Exception {
         granted(a, claim("n", a.guarantees().longestLease()));
@@ -93,11 +96,11 @@ class ClockTest {
         assertThat(store.number("SELECT until_ms FROM mortise_lock")).isEqualTo(until);
     }
 
-    /** Set forward: leases end early, which is declared; tokens still grow, and grow after it is set back again. */
+    /** Setting the clock forward ends leases early, as declared. Tokens still grow, even after it is set back. */
     @Test
     void setForwardAndBack() throws Exception {
         Grant first = granted(a, claim("n"));
-        // Seen from a clock a year ahead, the row ended a year ago; what that clock then wrote has its tokens.
+        // Simulate a clock that is a year ahead: the row has long expired, and the next token is a year ahead too.
         store.change("UPDATE mortise_lock SET until_ms = until_ms - ?", YEAR);
         Grant second = granted(b, claim("n"));
         store.change("UPDATE mortise_lock SET token = token + ?, until_ms = until_ms + ?", YEAR * 1000, YEAR);
@@ -108,7 +111,7 @@ class ClockTest {
         assertThat(granted(a, claim("n")).token()).isEqualTo(ahead + 1);
     }
 
-    /** A row from a backup ends by the clock: nothing needs to be repaired by hand (RT-11). */
+    /** A row restored from a backup expires by the clock, and needs no manual repair. */
     @Test
     void restoredRowsEnd() throws Exception {
         granted(a, claim("n"));

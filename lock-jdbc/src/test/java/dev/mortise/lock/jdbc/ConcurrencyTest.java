@@ -30,7 +30,7 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Many at once. */
+/** Tests many concurrent clients on every database. */
 @ParameterizedClass
 @MethodSource("kinds")
 @RealTime
@@ -64,7 +64,7 @@ class ConcurrencyTest {
         }
     }
 
-    /** Eight at the same instant for a name that has no row yet: one winner each, and no error (RT-07). */
+    /** Eight clients race for a name without a row. Each name has one winner, and no call fails. */
     @Test
     void freshNames() throws Exception {
         int names = TestStore.times(40, 300);
@@ -76,7 +76,7 @@ class ConcurrencyTest {
                 for (int i = 0; i < names; i++) {
                     barrier.await();
                     Grant grant = acquire(client, claim("n" + i)).orElse(null);
-                    // Given back, because each may keep a connection, when all have asked.
+                    // The winner releases after all have tried, because a held lock may keep a connection.
                     barrier.await();
                     if (grant != null) {
                         winners.incrementAndGet(i);
@@ -91,7 +91,7 @@ class ConcurrencyTest {
         }
     }
 
-    /** Eight make the store itself at the same instant: all can use it. */
+    /** Eight clients create the store at the same moment, and all can use it. */
     @Test
     void freshStores() throws Exception {
         CyclicBarrier barrier = new CyclicBarrier(THREADS);
@@ -112,7 +112,7 @@ class ConcurrencyTest {
     }
 
     /**
-     * Eight threads over three clients take, renew, hand over, give back and forget three names with short leases: no
+     * Eight threads on three clients acquire, renew, hand over, release and abandon three names with short leases. No
      * two leases overlap, and tokens grow in the order of holding.
      */
     @Test
@@ -126,7 +126,7 @@ class ConcurrencyTest {
                     store.client(Duration.ofSeconds(30)),
                     store.client(Duration.ofSeconds(30)));
             long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(TestStore.times(1, 6));
-            // On a busy machine longer, until there is enough to judge.
+            // A busy machine may run longer, until the history is large enough.
             long latest = end + TimeUnit.MINUTES.toNanos(1);
             AtomicLong seeds = new AtomicLong();
             together(() -> {

@@ -13,11 +13,13 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 
-/** Takes, renews and releases for ever, and tells of each step on standard output, until it is killed. */
+/** A child process that acquires, renews and releases until it is killed, and prints each step. */
 final class Contender {
     private Contender() {}
 
-    /** Arguments: a word for the owner ids and the seed, number of names, the store, its options. */
+    /**
+     * Takes a word that seeds the run and prefixes its owners, the number of names, the store's URL, and its options.
+     */
     public static void main(String[] arguments) throws InterruptedException {
         Random random = new Random(arguments[0].hashCode());
         Map<String, String> options = new HashMap<>();
@@ -40,7 +42,7 @@ final class Contender {
                 continue;
             }
             Grant grant = granted.get();
-            // The monotonic clock of the machine, which its processes share.
+            // All processes of the machine share this monotonic clock.
             say("GRANT " + grant.name() + " " + grant.token() + " " + System.nanoTime() + " " + end(grant));
             for (int renewals = random.nextInt(4); renewals > 0; renewals--) {
                 List<Grant> live = client.renew(List.of(grant)).live();

@@ -1,16 +1,16 @@
 package dev.mortise.lock.jdbc;
 
-/** A server of a test's own, which can be killed and started again at the port that it had. */
+/** A test's own server, which can be killed and restarted on the same port. */
 interface DatabaseServer extends AutoCloseable {
     int port();
 
-    /** STOP or CONT to its processes. */
+    /** Sends the signal STOP or CONT to the server's processes. */
     void signal(String name);
 
-    /** At once, as a crash of the machine would; the disk keeps what was written. */
+    /** Kills the server at once. What it has written stays on the disk. */
     void kill();
 
-    /** After {@link #kill}. Returns when it answers. */
+    /** Restarts the server after {@link #kill}, and returns when it accepts connections. */
     void start();
 
     @Override

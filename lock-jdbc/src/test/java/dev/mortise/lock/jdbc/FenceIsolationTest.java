@@ -122,7 +122,7 @@ class FenceIsolationTest {
         }
     }
 
-    /** The same or a newer token passes, an older does not, and that counts if the transaction commits. */
+    /** An equal or newer token passes, and an older one fails. A token is recorded only if its transaction commits. */
     @ParameterizedTest
     @MethodSource("isolations")
     void passes(int isolation) throws SQLException {
@@ -147,7 +147,9 @@ class FenceIsolationTest {
         }
     }
 
-    /** From the check on, a newer holder waits, and then sees what the older one wrote; the older one comes no more. */
+    /**
+     * After a check, a newer holder waits and then sees the older holder's writes. The older token is then rejected.
+     */
     @ParameterizedTest
     @MethodSource("isolations")
     void noOvertaking(int isolation) throws Exception {
@@ -187,7 +189,7 @@ class FenceIsolationTest {
         }
     }
 
-    /** Many transactions at once, also on a resource without a row: what is committed is in the order of the tokens. */
+    /** Concurrent transactions commit in token order, even on a resource that has no row yet. */
     @ParameterizedTest
     @MethodSource("isolations")
     void races(int isolation) throws Exception {
@@ -226,7 +228,7 @@ class FenceIsolationTest {
         assertThat(store.number("SELECT cents FROM account")).isEqualTo(committed.get(committed.size() - 1));
     }
 
-    /** Without the table the check fails, never passes, and does not make it, which would commit. */
+    /** Without the table the check fails. It does not create the table, which could commit the transaction. */
     @Test
     void withoutTheTable() throws SQLException {
         assumeFalse(kind == TestStore.Kind.SQLITE, "the fence creates the table in SQLite");

@@ -16,18 +16,18 @@ import java.sql.Statement;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** What locks protect in a database, behind {@link JdbcFence}, as its users do it: a number for each lock. */
+/** The kit's protected resource for databases: one number per lock, guarded by {@link JdbcFence}. */
 public final class FencedNumbers implements ProtectedResource {
     private final JdbcFence fence = new JdbcFence();
     private final String url;
     private @Nullable Connection connection;
 
-    /** In the database of this URL, whose tables {@link #create} has made. */
+    /** Uses the database at this URL, whose tables {@link #create} has created. */
     public FencedNumbers(String url) {
         this.url = url;
     }
 
-    /** Makes the tables, once for all processes. */
+    /** Creates the tables, once for all processes. */
     static void create(String url) throws SQLException {
         try (Connection admin = DriverManager.getConnection(url);
                 Statement statement = admin.createStatement()) {
@@ -78,7 +78,7 @@ public final class FencedNumbers implements ProtectedResource {
         long run(Connection connection) throws SQLException;
     }
 
-    /** The check first, and then what is to be done, of which nothing is left if it fails. */
+    /** Runs the check and then the work in one transaction. Returns empty if the token is stale. */
     private synchronized OptionalLong inTransaction(String name, long token, Work work) throws SQLException {
         Connection c = connection;
         try {
@@ -98,7 +98,7 @@ public final class FencedNumbers implements ProtectedResource {
             c.commit();
             return result;
         } catch (SQLException e) {
-            // The next one begins with a new connection: what this one has done, nobody knows.
+            // This connection's state is unknown, so the next call opens a new one.
             connection = null;
             if (c != null) {
                 try {

@@ -36,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The file is deleted, moved, replaced under the clients' hands, or is none that could hold a lock. */
+/** The SQLite file is deleted, moved or replaced while clients use it, or is unsuitable for locks. */
 class FileTest {
     @TempDir
     Path folder;
@@ -67,9 +67,9 @@ class FileTest {
         return new JdbcProvider().open(StoreUri.parse("jdbc:sqlite:" + path, Map.of()), context(CALL_TIMEOUT));
     }
 
-    // ---- The file goes away
+    // ---- The file disappears
 
-    /** Moved away: nothing is believed any more that is told by the old file; moved back: all is as it was. */
+    /** While the file is moved away, every call fails. After it is moved back, the locks are unchanged. */
     @Test
     void movedAwayAndBack() throws Exception {
         LockBackend a = store.client();
@@ -77,7 +77,7 @@ class FileTest {
         Path away = folder.resolve("away.db");
         Files.move(store.file, away);
         for (int i = 0; i < 2; i++) {
-            // The first time each finds it out, later it is not made anew: it may come back.
+            // The first call detects the move. Later calls do not recreate the file, because it may be restored.
             boolean first = i == 0;
             refused(() -> a.renew(List.of(grant)), first, first ? "moved" : "no longer exists", store.file.toString());
             refused(() -> a.holder("n"), false, store.file.toString());
@@ -91,7 +91,7 @@ class FileTest {
         assertThat(a.holder("other")).isEmpty();
     }
 
-    /** Deleted, and made anew by another: the old holder learns nothing good from the old file. */
+    /** After another client has recreated a deleted file, the former holder cannot renew in the old one. */
     @Test
     void deletedAndMadeAnew() throws Exception {
         LockBackend a = store.client();
@@ -108,7 +108,7 @@ class FileTest {
         assertThat(b.renew(List.of(now)).live()).hasSize(1);
     }
 
-    /** Replaced by another file, as an administrator restores a backup: the same. */
+    /** A client detects that a backup has replaced the file. */
     @Test
     void replaced() throws Exception {
         LockBackend a = store.client();
@@ -126,13 +126,13 @@ class FileTest {
         }
         Files.move(backup, store.file, StandardCopyOption.REPLACE_EXISTING);
         refused(() -> acquire(a, claim("n")), true, "deleted, moved or replaced");
-        // What the backup says holds: its row is live.
+        // The backup's state applies, and its row is live.
         assertThat(acquire(a, claim("n"))).isEmpty();
         assertThat(a.release(grant.claim())).isTrue();
         assertThat(granted(a, claim("n")).token()).isGreaterThan(grant.token());
     }
 
-    /** Moved between the send and the answer: the answer is not believed, whichever it is. */
+    /** If the file is moved during a statement, the call fails whatever the statement returned. */
     @Test
     void movedDuringAStatement() throws Exception {
         AtomicBoolean trap = new AtomicBoolean();
@@ -162,8 +162,8 @@ class FileTest {
     }
 
     /**
-     * A companion deleted: the log of this process is lost for good, and SQLite would go on in it. So this process says
-     * to start anew. Others go on, or are told to stop all programs; nobody gets a wrong answer.
+     * After the -wal or -shm file is deleted, SQLite would continue in the lost log, so this process's errors advise a
+     * restart. Other processes either work or advise stopping all programs. No call returns a wrong result.
      */
     @ParameterizedTest
     @ValueSource(strings = {"-wal", "-shm"})
@@ -201,7 +201,7 @@ class FileTest {
         assertThat(acquire(store.client(), claim("n"))).isEmpty();
     }
 
-    /** Nobody can switch the log off while it is in use. */
+    /** Another connection cannot switch off the write-ahead log while it is in use. */
     @Test
     void othersCannotSwitchTheLogOff() throws Exception {
         LockBackend a = store.client();
@@ -215,7 +215,7 @@ class FileTest {
         assertThat(a.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** The list of mounts, as Linux writes it. */
+    /** Parses the list of mounts in Linux's format. */
     @Test
     void mountPoints() throws IOException {
         Path mounts = folder.resolve("mountinfo");
@@ -227,7 +227,7 @@ class FileTest {
         assertThat(StoreFile.isMountPoint(mounts, Path.of("/data/x.db"))).isFalse();
     }
 
-    /** Symbolic links lead to one store, and a link that leads elsewhere is found out. */
+    /** A symbolic link leads to the same store, and a change of its target is detected. */
     @Test
     void symbolicLinks() throws Exception {
         LockBackend a = store.client();
@@ -242,7 +242,7 @@ class FileTest {
         b.close();
     }
 
-    /** A log without its file: SQLite would delete it, and with it what was committed last. */
+    /** A -wal file without its database is refused, because SQLite would delete it and lose the last commits. */
     @Test
     void logWithoutFile() throws Exception {
         LockBackend a = store.client();
@@ -255,7 +255,7 @@ class FileTest {
         assertThat(store.client().renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** The table is dropped, or its rows deleted, by an administrator: no wrong answer, and it is there again. */
+    /** After an administrator drops the table, one call fails, and the next connection recreates the table. */
     @Test
     void tableDropped() throws Exception {
         LockBackend a = store.client();
@@ -266,7 +266,7 @@ class FileTest {
         granted(a, claim("n"));
     }
 
-    // ---- What cannot be a store
+    // ---- Unsuitable files and URLs
 
     @ParameterizedTest
     @ValueSource(
@@ -287,7 +287,7 @@ class FileTest {
         assertThat(folder).isEmptyDirectory();
     }
 
-    /** The driver would show the whole URL here. */
+    /** The driver's own errors would show the whole URL. */
     @Test
     void noSecretInMessages() {
         for (String query : List.of("password=s3cret&journal_mode", "password=a&s3cret=1", "password=s3cret&x=1")) {
@@ -297,7 +297,10 @@ class FileTest {
         }
     }
 
-    /** Whatever the URL asks for, the log is written ahead, flushed at each commit, and open to others. */
+    /**
+     * Whatever the URL says, the database uses a write-ahead log, flushes each commit, and stays open to other
+     * connections.
+     */
     @Test
     void optionsOfTheUrlDoNotWeaken() throws Exception {
         String query = "?journal_mode=DELETE&synchronous=OFF&locking_mode=EXCLUSIVE&busy_timeout=60000"
@@ -388,7 +391,7 @@ class FileTest {
         refused(store::client, false, "mortise_lock", "format 1", "same version");
     }
 
-    /** The file is the user's own database as well: his tables stay as they are, and he can use it while we do. */
+    /** The file is also the application's database. Its tables are untouched and stay usable. */
     @Test
     void sharedWithTheApplication() throws SQLException {
         store.change("CREATE TABLE account (id INTEGER PRIMARY KEY, cents INTEGER)");
@@ -435,7 +438,10 @@ class FileTest {
         assertThat(StoreFile.isNetwork(type)).isFalse();
     }
 
-    /** No room: the same on every machine, by SQLite's own limit. Nothing is acquired, and a client with room goes on. */
+    /**
+     * SQLite's page limit simulates a full disk on any machine. The failed acquire has no effect, and a client without
+     * the limit still works.
+     */
     @Test
     void full() throws SQLException {
         LockBackend roomy = store.client();

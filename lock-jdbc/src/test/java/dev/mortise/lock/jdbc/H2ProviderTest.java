@@ -44,7 +44,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Databases of H2: which are taken, which are refused with what to do, and what is promised. */
+/** Tests which H2 databases are accepted, the advice for refused ones, and the guarantees. */
 class H2ProviderTest {
     private final H2Store store = new H2Store();
 
@@ -77,7 +77,7 @@ class H2ProviderTest {
         assertThat(granted(other, claim("n'\\")).token()).isGreaterThan(heir.token());
     }
 
-    /** Found as a service; a crash of the server is not survived, nor is failover or a step of the clock. */
+    /** ServiceLoader finds the provider. Exclusion survives no server crash, failover or clock step. */
     @Test
     void declares() {
         assertThat(ServiceLoader.load(BackendProvider.class))
@@ -89,7 +89,7 @@ class H2ProviderTest {
         assertThat(H2Dialect.GUARANTEES.outlivesClient()).isTrue();
     }
 
-    /** Behind a server, in a file, and in modes that follow other databases. */
+    /** Locks work through a server, in an embedded file, and in the compatibility modes. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -110,7 +110,7 @@ class H2ProviderTest {
         }
     }
 
-    /** A file in this process: interrupts of threads that lock do not close it for the others, nor hurt what they do. */
+    /** Interrupting a locking thread neither closes an embedded database nor disturbs its other users. */
     @Test
     @RealTime
     void interruptsInAFile() throws Exception {
@@ -126,7 +126,7 @@ class H2ProviderTest {
                     try {
                         client.acquire(claim, Duration.ZERO);
                     } catch (InterruptedException e) {
-                        // It left nothing, or is released here.
+                        // The release below removes any claim that is left.
                     }
                     client.release(claim);
                 }
@@ -144,7 +144,7 @@ class H2ProviderTest {
         }
     }
 
-    /** In memory, or with a client as the server, or a file that another process has: refused, with what to do. */
+    /** In-memory databases, AUTO_SERVER and case-insensitive collations are refused with advice. */
     @Test
     void refused() throws Exception {
         assertThatThrownBy(() -> open("jdbc:h2:mem:x;DB_CLOSE_DELAY=-1", Map.of()))
@@ -171,7 +171,9 @@ class H2ProviderTest {
                 .hasMessageContaining("in-memory database");
     }
 
-    /** A wrong password, a setting that H2 does not know, a password twice: said without showing it. */
+    /**
+     * Errors about a wrong login, an unknown setting, a repeated password or an unreachable server show no password.
+     */
     @Test
     @RealTime
     void wrongPassword() {
@@ -194,7 +196,7 @@ class H2ProviderTest {
                 .satisfies(e -> assertThat(all(e)).doesNotContain("s3cret"));
     }
 
-    /** Who may not make the table is told what to run; when it is there, SELECT, INSERT and UPDATE are enough. */
+    /** A user that may not create the table gets advice. Once it exists, SELECT, INSERT and UPDATE are enough. */
     @Test
     void leastRights() throws Exception {
         try (Connection admin = store.sql();
@@ -213,7 +215,7 @@ class H2ProviderTest {
         }
     }
 
-    /** The odd name of a schema is quoted, and cannot break out of a statement; a table with other columns is refused. */
+    /** An unusual schema name is quoted, and cannot inject SQL. A table with other columns is refused. */
     @Test
     void schemas() throws Exception {
         String odd = "x\"; DROP ALL OBJECTS; --'";
@@ -234,7 +236,7 @@ class H2ProviderTest {
         }
     }
 
-    /** A connection of a pool is given back as it was; one with a transaction open in it is refused. */
+    /** A pooled connection is returned with its settings unchanged. One with an open transaction is refused. */
     @Test
     void pools() throws Exception {
         for (boolean autoCommit : new boolean[] {true, false}) {
@@ -270,7 +272,7 @@ class H2ProviderTest {
         assertThat(store.number("SELECT count(*) FROM mine")).isZero();
     }
 
-    /** A server that says nothing any more hangs no call, and what it did late is undone. */
+    /** An unresponsive server hangs no call, and an acquire that it executes late can be released. */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void silentServer() throws IOException {

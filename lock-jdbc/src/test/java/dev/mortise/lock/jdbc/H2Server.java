@@ -15,7 +15,7 @@ public final class H2Server implements DatabaseServer {
     private final Map<String, String> environment;
     private final int port;
 
-    /** With these variables in its environment. */
+    /** Starts the server with these additional environment variables. */
     public H2Server(Map<String, String> environment) {
         this.environment = environment;
         port = Ports.free();

@@ -19,7 +19,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 import org.h2.tools.Server;
 
-/** A database of its own, a file, behind an H2 server in this process. */
+/** A test's own database file, behind an H2 server in this process. */
 final class H2Store extends TestStore {
     private static final AtomicInteger DATABASES = new AtomicInteger();
     private static Server shared;
@@ -31,7 +31,7 @@ final class H2Store extends TestStore {
         this(shared().getPort(), shared().getPort());
     }
 
-    /** With another way to the server for clients than for an administrator: the port of a proxy. */
+    /** Clients connect to {@code port}, which may be a proxy's, and the administrator to {@code adminPort}. */
     H2Store(int port, int adminPort) {
         String database = "/d" + DATABASES.incrementAndGet();
         url = "jdbc:h2:tcp://127.0.0.1:" + port + database;
@@ -87,7 +87,7 @@ final class H2Store extends TestStore {
         return "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
     }
 
-    /** None: rows can be locked, but not those that are not there, nor reads. */
+    /** H2 has no such statement: it can lock existing rows, but cannot block inserts or reads. */
     @Override
     String standstill() {
         return "";

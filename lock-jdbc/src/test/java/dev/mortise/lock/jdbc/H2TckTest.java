@@ -5,7 +5,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** Locks in a table of H2 keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on H2. */
 class H2TckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {

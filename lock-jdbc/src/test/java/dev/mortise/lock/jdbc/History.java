@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** Who held what, from when until when by his own lower bound, in the machine's monotonic time. Thread-safe. */
+/** Records each hold's interval, up to its holder's deadline, by the machine's monotonic clock. Thread-safe. */
 final class History {
     private final List<Hold> holds = new ArrayList<>();
 
@@ -64,7 +64,10 @@ final class History {
         return holds.size();
     }
 
-    /** By token, which is unique, each hold of a name begins after the one before it has ended. */
+    /**
+     * Checks that a name's tokens are unique, and that in token order each hold begins after the previous one has
+     * ended.
+     */
     synchronized void check() {
         Map<String, List<Hold>> byName =
                 holds.stream().collect(Collectors.groupingBy(hold -> hold.name, TreeMap::new, Collectors.toList()));

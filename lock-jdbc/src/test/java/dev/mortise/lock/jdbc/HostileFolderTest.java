@@ -24,8 +24,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Folders that are read-only, full, or forbid programs: one clear message each. For root, whom permissions do not bind,
- * they are made with file attributes and mounts; where that is not possible either, the test says so.
+ * Each read-only, full or noexec folder gives one clear error. Permissions do not bind root, so for root the tests use
+ * file attributes and mounts, and are skipped where those are unavailable.
  */
 @DisabledOnOs(OS.WINDOWS)
 @RealTime
@@ -116,7 +116,7 @@ class HostileFolderTest {
         assertThat(inner).isEmptyDirectory();
     }
 
-    /** The file may be written, but its companions cannot be made. */
+    /** The file is writable, but its -wal and -shm files cannot be created. */
     @Test
     void readOnlyFolderOfAFile() throws Exception {
         Path file = store();
@@ -133,17 +133,17 @@ class HostileFolderTest {
                 .contains("noexec", "-Dorg.sqlite.tmpdir=", mount.toString());
     }
 
-    /** The same message, where no mount is possible: there is no such folder. */
+    /** A missing temporary folder gives the same advice as a noexec one, and needs no mount. */
     @Test
     void temporaryFolderIsMissing() throws Exception {
         Path missing = folder.resolve("missing");
         List<String> output = open(folder.resolve("locks.db"), "-Djava.io.tmpdir=" + missing);
-        // Without the driver's own log of the same.
+        // The driver does not log the error as well.
         assertThat(output).noneMatch(line -> line.contains("\tat ") || line.contains("SEVERE"));
         assertThat(last(output)).startsWith("REFUSED false").contains("-Dorg.sqlite.tmpdir=", missing.toString());
     }
 
-    /** A file mounted by itself, as into a container, would have a log of its own there. */
+    /** A bind-mounted file, as in a container, would have a separate log beside the mount point. */
     @Test
     void fileIsAMount() throws Exception {
         Path file = store();
@@ -155,7 +155,7 @@ class HostileFolderTest {
         assertThat(last(open(mounted))).startsWith("REFUSED false").contains("mount the folder");
     }
 
-    /** A disk that is full when the store is made, and one that fills up later. */
+    /** The disk is full when the store is created, and fills up again later. */
     @Test
     void fullDisk() throws Exception {
         Path mount = mount("size=128k");
@@ -183,7 +183,7 @@ class HostileFolderTest {
                 out.write(page);
             }
         } catch (IOException e) {
-            // Full.
+            // The disk is full.
         }
     }
 }

@@ -72,7 +72,7 @@ class JdbcFenceTest {
         }
     }
 
-    /** A holder stops, loses the lease, goes on: its write is refused, and its read as well (RT-12, XB-10). */
+    /** The fence rejects a holder that continues after its lease has expired and a newer holder has passed. */
     @Test
     void lateWriteAndLateReadAreRefused() throws Exception {
         LockBackend locks = store.client();
@@ -103,7 +103,7 @@ class JdbcFenceTest {
         }
     }
 
-    /** A rolled back transaction leaves no trace, not even the table that it made. */
+    /** A rolled back transaction leaves no token, even if it created the table. */
     @Test
     void rollbackLeavesNoTrace() throws SQLException {
         try (Connection c = begin()) {
@@ -118,7 +118,7 @@ class JdbcFenceTest {
         }
     }
 
-    /** Two at once make the table: one waits for the other or is told to try again, and it is there once. */
+    /** Concurrent first checks race to create the table. Each waits, or fails as busy and succeeds on a retry. */
     @Test
     void firstUse() throws Exception {
         List<Future<?>> all = new ArrayList<>();
@@ -131,7 +131,7 @@ class JdbcFenceTest {
                         c.commit();
                         return true;
                     } catch (SQLException e) {
-                        // SQLITE_BUSY: the transaction is tried again, as with every other statement.
+                        // After SQLITE_BUSY the caller retries the transaction, as for any other statement.
                         assertThat(e.getErrorCode()).isEqualTo(5);
                         return false;
                     }
@@ -143,7 +143,7 @@ class JdbcFenceTest {
         }
     }
 
-    /** With auto-commit on, the check would protect nothing that follows: refused, and nothing is written. */
+    /** Auto-commit is refused, because the check would not protect later statements. */
     @Test
     void autoCommitIsRefused() throws SQLException {
         try (Connection c = DriverManager.getConnection(url)) {
@@ -173,7 +173,7 @@ class JdbcFenceTest {
         }
     }
 
-    /** Another database is refused by name, before anything is sent to it. */
+    /** An unsupported database is refused by its name, before any statement is sent. */
     @Test
     void otherDatabasesAreRefused() {
         DatabaseMetaData metaData = (DatabaseMetaData) Proxy.newProxyInstance(

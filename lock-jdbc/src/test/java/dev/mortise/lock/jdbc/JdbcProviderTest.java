@@ -28,7 +28,7 @@ class JdbcProviderTest {
         return new JdbcProvider().open(StoreUri.parse(uri, options), TestStore.context(TestStore.CALL_TIMEOUT));
     }
 
-    /** Found by ServiceLoader; serves SQLite only, and says so. */
+    /** ServiceLoader finds the provider, which refuses all schemes but SQLite's. */
     @Test
     void isFound() {
         assertThat(ServiceLoader.load(BackendProvider.class)).anySatisfy(provider -> {
@@ -44,7 +44,7 @@ class JdbcProviderTest {
                 .hasMessageContaining("jdbc:sqlite");
     }
 
-    /** SQLite knows no users: refused, without showing the secret. */
+    /** SQLite has no users, so a login is refused, without showing the secret. */
     @ParameterizedTest
     @CsvSource({"user, root", "password, s3cret"})
     void userAndPassword(String option, String value) {
@@ -65,7 +65,7 @@ class JdbcProviderTest {
                 .hasMessageContaining("table");
     }
 
-    /** The scheme in capitals, a relative path, and a path with odd characters, all name a file. */
+    /** An upper-case scheme, a relative path and a path with unusual characters all work. */
     @Test
     void paths() {
         open("JDBC:SQLITE:" + folder.resolve("capitals.db"), Map.of()).close();
@@ -78,7 +78,7 @@ class JdbcProviderTest {
         assertThat(folder.resolve("relative.db")).exists();
     }
 
-    /** What is declared, and what is not: a step of the clock can end a lease early, a lost file frees its locks. */
+    /** Exclusion survives neither a clock step, which can end a lease early, nor the loss of the file. */
     @Test
     void declares() {
         Guarantees guarantees = SqliteDialect.GUARANTEES;

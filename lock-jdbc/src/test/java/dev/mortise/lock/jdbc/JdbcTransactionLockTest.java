@@ -32,7 +32,7 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** The lock in the caller's transaction, on each database that has it, under the isolation that it has by default. */
+/** Tests the transaction lock on each supported database, under its default isolation unless a test sets another. */
 @ParameterizedClass
 @MethodSource("kinds")
 class JdbcTransactionLockTest {
@@ -64,7 +64,7 @@ class JdbcTransactionLockTest {
             try {
                 each.close();
             } catch (SQLException e) {
-                // Of a test that has broken it.
+                // The test has broken this connection.
             }
         }
         assertThat(threads.awaitTermination(60, TimeUnit.SECONDS)).isTrue();
@@ -109,7 +109,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Until somebody waits for a lock inside of the server. */
+    /** Waits until this many transactions wait for a lock in the server. */
     private void awaitWaiters(int count) {
         await().until(() -> database.waiters() >= count);
     }
@@ -128,7 +128,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** What is read under the lock is what the holder before has committed, and nobody else is in. */
+    /** Each holder is alone, and reads what the previous holder committed. */
     @Test
     void excludesUnderLoad() throws Exception {
         database.execute("CREATE TABLE counter (n INT)", "INSERT INTO counter VALUES (0)");
@@ -155,7 +155,10 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Held until the very commit, rollback or end of the session, whatever else happens in between. */
+    /**
+     * The lock is held until the commit, the rollback or the end of the session, and survives a rollback to a later
+     * savepoint.
+     */
     @Test
     void endsWithTheTransaction() throws Exception {
         try (Connection c = begin()) {
@@ -174,11 +177,11 @@ class JdbcTransactionLockTest {
             }
             lock.acquire(c, "a");
         }
-        // Closed in the middle, which the server may notice a little later.
+        // The server may need a moment to notice that the connection closed during a transaction.
         await().until(() -> isFree("a"));
     }
 
-    /** A session that is lost loses what was written under the lock with it; the next one sees all or nothing. */
+    /** A lost session loses its writes together with the lock, so the next holder sees none of them. */
     @Test
     @RealTime
     void aLostSessionLosesItsWrites() throws Exception {
@@ -201,7 +204,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Sixteen start at once with a name that was never locked: one gets it, and the others are told so, without an error. */
+    /** Sixteen transactions race for a new name. One wins, and the others get false without an error. */
     @Test
     void oneOfMany() throws Exception {
         int starters = 16;
@@ -218,7 +221,7 @@ class JdbcTransactionLockTest {
                     if (barrier.await(60, TimeUnit.SECONDS) == 0) {
                         rounds.add(winners.getAndSet(0));
                     }
-                    // Who made the row undoes it every other time.
+                    // In every second round, a rollback removes the new row.
                     if (round % 2 == 0) {
                         c.commit();
                     } else {
@@ -232,8 +235,8 @@ class JdbcTransactionLockTest {
     }
 
     /**
-     * Sixteen wait for a name that was never locked, and many of those who get it roll back, so that the row comes and goes
-     * under those who wait: all get it, one after the other, without a deadlock to be seen (RT-07).
+     * Sixteen transactions wait for a new name. Most roll back, so the row appears and vanishes during the waits. Each
+     * gets the lock in turn, and none sees a deadlock.
      */
     @Test
     void allOfMany() throws Exception {
@@ -262,7 +265,10 @@ class JdbcTransactionLockTest {
         assertThat(got.get()).isEqualTo(16 * ROUNDS);
     }
 
-    /** Not shorter than the patience, and then the transaction is as before; in time if the lock comes free. */
+    /**
+     * A failed attempt waits its whole patience, and leaves the transaction usable. A wait succeeds when the lock
+     * becomes free.
+     */
     @Test
     @RealTime
     void patience() throws Exception {
@@ -296,7 +302,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** A wait that lasts longer than the slices in which it is done. */
+    /** A wait continues beyond its first slice of two seconds. */
     @Test
     @RealTime
     void longWait() throws Exception {
@@ -316,7 +322,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** The caller's own limits do not end the wait, and are the caller's again, whether it got the lock or not (PG-12). */
+    /** The caller's timeouts do not end the wait, and are restored whether or not the lock is acquired. */
     @Test
     @RealTime
     void settingsAreGivenBack() throws Exception {
@@ -334,7 +340,7 @@ class JdbcTransactionLockTest {
             c.rollback();
             long start = System.nanoTime();
             Future<Boolean> waits = threads.submit(() -> lock.tryAcquire(c, "a", LONG));
-            // Longer than those limits.
+            // Wait for longer than the caller's timeouts.
             await().until(() -> System.nanoTime() - start > TimeUnit.MILLISECONDS.toNanos(1400));
             assertThat(waits).isNotDone();
             holder.commit();
@@ -345,7 +351,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** What the transaction did before a try that failed is still there, and is committed. */
+    /** The work before a failed attempt is kept, and can be committed. */
     @Test
     void aFailedTryUndoesNothing() throws Exception {
         database.execute("CREATE TABLE counter (n INT)");
@@ -363,7 +369,9 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Different names do not wait for each other, also such as differ in case only, and new ones between others (MY-gap). */
+    /**
+     * Different names never block each other, even if they differ only in case, or a new row falls between locked ones.
+     */
     @Test
     @RealTime
     void namesAreApart() throws Exception {
@@ -398,7 +406,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** A transaction may have several locks, and ask for one that it has; all end with it. */
+    /** A transaction may hold several locks and reacquire them. All end with it. */
     @Test
     void severalInOneTransaction() throws Exception {
         try (Connection c = begin(Connection.TRANSACTION_READ_COMMITTED)) {
@@ -415,7 +423,9 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Two in different order: the database ends one of them, and neither waits for ever. On H2 the patience does. */
+    /**
+     * Two transactions lock in opposite order, and the database fails one of them. On H2 the patience ends the wait.
+     */
     @Test
     void deadlock() throws Exception {
         Duration patience = kind == TransactionDatabase.Kind.H2 ? Duration.ofMillis(300) : Duration.ofDays(1);
@@ -447,7 +457,7 @@ class JdbcTransactionLockTest {
         assertThat(isFree("b")).isTrue();
     }
 
-    /** An interrupt ends the wait, leaves no trace in the transaction, and nobody in the queue. */
+    /** An interrupt ends the wait, leaves the transaction usable, and leaves no waiter in the queue. */
     @Test
     @RealTime
     void interrupt() throws Exception {
@@ -473,7 +483,7 @@ class JdbcTransactionLockTest {
             holder.commit();
             assertThat(isFree("a")).isTrue();
             c.rollback();
-            // One who comes interrupted, and need not wait, gets it; one who must wait does not begin to.
+            // An interrupted thread still gets a free lock, but does not begin to wait for a held one.
             Thread.currentThread().interrupt();
             assertThat(lock.tryAcquire(c, "a", LONG)).isTrue();
             holder.rollback();
@@ -483,7 +493,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Nothing reaches the database. */
+    /** Invalid arguments and auto-commit are refused before anything is locked. */
     @Test
     void badInput() throws Exception {
         try (Connection c = begin()) {
@@ -504,7 +514,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Under each isolation what is read after the lock is what was committed before it; else there is no lock. */
+    /** Under each isolation, either a read after the lock sees the previous holder's commit, or the call is refused. */
     @Test
     void isolations() throws Exception {
         database.execute("CREATE TABLE counter (n INT)", "INSERT INTO counter VALUES (0)");
@@ -517,7 +527,7 @@ class JdbcTransactionLockTest {
                 try (Connection holder = begin();
                         Connection c = begin(isolation)) {
                     if (readsBefore) {
-                        // Not the row that the holder changes, which SERIALIZABLE may lock.
+                        // Read another table, because SERIALIZABLE could lock the row that the holder changes.
                         number(c, "SELECT count(*) FROM " + database.another());
                     }
                     lock.acquire(holder, "a");
@@ -541,7 +551,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** As the documents say: where a savepoint was set before the lock, and where a statement commits. */
+    /** As documented, the lock ends at a rollback to an earlier savepoint, and at a statement that commits. */
     @Test
     void whatElseEndsIt() throws Exception {
         try (Connection c = begin()) {
@@ -557,7 +567,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** Where it needs a table: the message says which statement makes it, and the transaction goes on. */
+    /** If a required table is missing, the error names the file that creates it, and the transaction stays usable. */
     @Test
     void withoutTheTable() throws Exception {
         try (Connection c = begin()) {
@@ -579,7 +589,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** One transaction may have the lock and pass the fence. */
+    /** One transaction can use both the lock and the fence. */
     @Test
     void withTheFence() throws Exception {
         database.makeFence();
@@ -596,8 +606,7 @@ class JdbcTransactionLockTest {
     }
 
     /**
-     * The example of the documents: processes that start at once, each of which would bring the schema up to date. Every
-     * step is done once, by one of them.
+     * Runs the manual's example: several processes start at once and migrate the schema. Each step runs exactly once.
      */
     @Test
     @RealTime
@@ -632,7 +641,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** One process of {@link #schemaMigration}: says which steps it has done. */
+    /** A child process of {@link #schemaMigration}, which prints the steps that it runs. */
     static final class Migration {
         static final int STEPS = 12;
 
@@ -663,7 +672,7 @@ class JdbcTransactionLockTest {
         }
     }
 
-    /** SQLite and what is none of these say so, and what to do instead. */
+    /** SQLite is refused with advice on what to use instead. */
     @Test
     void otherDatabases() throws SQLException {
         try (Connection c = DriverManager.getConnection("jdbc:sqlite::memory:")) {

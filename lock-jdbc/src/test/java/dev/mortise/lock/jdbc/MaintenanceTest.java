@@ -78,7 +78,8 @@ class MaintenanceTest {
 
         for (String way : List.of("advisory", "table", "pool")) {
             operations.forEach((name, operation) -> {
-                // A client for each, because an error closes the session, and a new one is refused at connect.
+                // Each operation needs its own client, because an error closes the session, and a new one is refused at
+                // connect.
                 try (LockBackend client =
                         way.equals("pool") ? JdbcLocks.table(pool) : store.client(Map.of("strategy", way))) {
                     client.release(granted(client, claim("used")).claim());

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** On MariaDB; and calls that fail behind their effect inside the server. */
+/** Runs the advisory fault tests on MariaDB, and tests calls that fail after they have had an effect in the server. */
 @RealTime
 class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     private static final List<String> CLIENTS = List.of("one", "two", "three");
@@ -56,11 +56,11 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
         await().pollInterval(Duration.ofMillis(10))
                 .until(() -> CLIENTS.stream()
                         .allMatch(client -> scene.sessions(client, true).isEmpty()));
-        // A lease of 2 s and the lag of the server. A key that stays for a lease of 30 s exceeds this.
+        // The bound is a lease of 2 s plus the server's lag. A key that stays for a lease of 30 s exceeds it.
         watch.assertWithin(Duration.ofSeconds(4));
     }
 
-    /** Statements and sessions are killed at any moment. When all is over nothing is left. */
+    /** Kills statements and sessions at random. No advisory lock is left afterwards. */
     @Test
     void brokenOffAtAnyMoment() throws Exception {
         ExecutorService threads = Executors.newCachedThreadPool();
@@ -93,7 +93,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
         }
     }
 
-    /** Whatever a session of theirs does now; now and then the session itself. */
+    /** Kills the clients' running statements at random, and sometimes their sessions. */
     private static Void kill(AtomicBoolean over, AtomicInteger killed) throws Exception {
         Random random = new Random(3);
         try (Connection connection = server.connect();
@@ -107,7 +107,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
                     }
                 }
                 for (int id : busy) {
-                    // One that has ended meanwhile is none to fail for.
+                    // The handler ignores error 1094, for a session that has already ended.
                     statement.execute("BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR 1094 BEGIN END; KILL "
                             + (random.nextInt(20) == 0 ? "CONNECTION " : "QUERY ") + id + "; END");
                     killed.incrementAndGet();
@@ -119,8 +119,8 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     }
 
     /**
-     * Somebody keeps the name's row locked: the try has the server's lock, and not the row. It fails in time, the lock goes
-     * free while the row is still locked, and afterwards the same client gets it.
+     * Another transaction locks the row, so an acquire gets only the advisory lock. The acquire fails, and the advisory
+     * lock is freed while the row is still locked. The same client can acquire afterwards.
      */
     @Test
     void theRowIsLocked() throws Exception {

@@ -5,7 +5,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** Locks of MariaDB's sessions keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on MariaDB with strategy {@code advisory}. */
 class MariaDbAdvisoryTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {

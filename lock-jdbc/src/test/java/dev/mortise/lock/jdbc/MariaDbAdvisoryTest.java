@@ -41,7 +41,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The strategy advisory on MariaDB: sessions, their locks and rows, and what is left of them when one of them goes. */
+/** Tests strategy {@code advisory} on MariaDB: keys, waiting, and lost sessions. */
 class MariaDbAdvisoryTest {
     private static final Duration LONG = Duration.ofSeconds(20);
 
@@ -76,13 +76,13 @@ class MariaDbAdvisoryTest {
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 
-    // ---- The server's side
+    // ---- Helpers
 
     private String key(String name) {
         return NamedLockDialect.key(store.database, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
     }
 
-    /** The session that has the name's key; 0 if none has. Seen over another connection. */
+    /** Returns the id of the session that has the name's key, or 0 if none has. */
     private long having(String name) {
         try {
             return store.number("SELECT IFNULL(IS_USED_LOCK('" + key(name) + "'), 0)");
@@ -118,8 +118,8 @@ class MariaDbAdvisoryTest {
     // ---- Keys
 
     /**
-     * The derivation of a key is frozen. It is short enough for MySQL too, without upper case, another one in each database
-     * of the server, and the same length for every name (MY-01).
+     * The derivation of a key must never change. A key is lower-case, short enough for MySQL, of constant length, and
+     * different in each database.
      */
     @Test
     void keysAreForEver() {
@@ -132,7 +132,7 @@ class MariaDbAdvisoryTest {
                 .isNotEqualTo(NamedLockDialect.key("appa", LockTable.DEFAULT_NAME, ""));
     }
 
-    /** Two databases of a server do not exclude each other, though GET_LOCK is the whole server's. */
+    /** Locks in two databases do not exclude each other, although GET_LOCK is server-wide. */
     @Test
     void databasesAreApart() throws Exception {
         try (MariaDbStore other = new MariaDbStore(server, "advisory")) {
@@ -142,7 +142,7 @@ class MariaDbAdvisoryTest {
         }
     }
 
-    /** A held lock has one key, taken once, however often its owner asks; released, it has none (MY-12). */
+    /** A claim takes its key once, however often the acquire is repeated, so one release frees it. */
     @Test
     void oneKeyAClaim() {
         Claim claim = claim("n");
@@ -159,7 +159,7 @@ class MariaDbAdvisoryTest {
         assertThat(client.release(claim)).isFalse();
     }
 
-    /** A stranger who has the key, which is another name's by chance or his own: waited for, or passed by; never a grant more. */
+    /** Another application's lock on the same key neither blocks the grant nor allows a second one. */
     @Test
     void aStrangersKey() throws Exception {
         try (Connection stranger = store.sql();
@@ -177,7 +177,10 @@ class MariaDbAdvisoryTest {
                 "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = '" + name + "'"));
     }
 
-    /** The server reads the statements on the row once a session; where it has no room for prepared ones, each time. */
+    /**
+     * Each session prepares the row statements once. If the server allows no more prepared statements, the client sends
+     * their text.
+     */
     @Test
     void preparedStatements() throws Exception {
         Claim first = claim("n");
@@ -204,13 +207,13 @@ class MariaDbAdvisoryTest {
         } finally {
             server.sql("SET GLOBAL max_prepared_stmt_count = " + room);
         }
-        // The refused one, and the last.
+        // The two further executions are the refused acquire and the last one.
         assertThat(status("COM_EXECUTE_SQL")).isEqualTo(executed + 8);
     }
 
     // ---- Waiting
 
-    /** Who waits is in the server's queue, and gets the lock when it is released, not when its lease ends. */
+    /** A waiter queues in the server, and gets the lock at the release, not when the lease ends. */
     @Test
     void waitsInTheQueue() throws Exception {
         // The lease and the patience both outlast the wait for the result.
@@ -225,7 +228,9 @@ class MariaDbAdvisoryTest {
         assertThat(rival.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** The whole patience is waited, in fractions of seconds (MY-06); then nothing is left of it. */
+    /**
+     * An acquire waits its whole patience, including fractions of a second, and then leaves no claim or waiter behind.
+     */
     @ParameterizedTest
     @ValueSource(longs = {200, 1_200})
     @RealTime
@@ -240,7 +245,7 @@ class MariaDbAdvisoryTest {
         await().until(() -> waiting() == 0);
     }
 
-    /** An interrupted waiter leaves the queue; so do those whose client is closed. */
+    /** A waiter leaves the queue when it is interrupted, or when its client is closed. */
     @Test
     void waitersLeave() throws Exception {
         granted(client, claim("n"));
@@ -254,9 +259,9 @@ class MariaDbAdvisoryTest {
         await().until(() -> waiting() == 0);
     }
 
-    // ---- Sessions that go
+    // ---- Lost sessions
 
-    /** The holder's session is killed: nobody else gets in, its token stays, and with a renewal it has the key again. */
+    /** After the holder's session is killed, it still excludes others and renews with the same token. */
     @Test
     void killedUnderALiveHolder() throws Exception {
         Grant grant = granted(client, claim("n"));
@@ -273,8 +278,8 @@ class MariaDbAdvisoryTest {
     }
 
     /**
-     * A holder that is cut off without a word: its key is freed by the server itself within the lease and a second, and the
-     * next one is in within the lease and two, also if it looks once and has no patience (MY-04).
+     * A holder is cut off silently. The server frees its key, and the next waiter acquires within two seconds of the
+     * lease's end.
      */
     @Test
     @RealTime
@@ -323,14 +328,14 @@ class MariaDbAdvisoryTest {
             Grant grant = granted(far, claim("n"));
             way.requests(TcpProxy.Mode.DROP);
             way.replies(TcpProxy.Mode.DROP);
-            // As its own client would over another connection.
+            // Release the row, as the holder's client would over another connection.
             assertThat(rival.release(grant.claim())).isTrue();
             assertThat(having("n")).isPositive();
             assertThat(acquire(rival, claim("n"))).isPresent();
         }
     }
 
-    /** The server is killed with SIGKILL, ten times: what is held stays held, no token repeats or falls. */
+    /** Kills the server ten times with SIGKILL. Held locks stay held, and no token repeats or decreases. */
     @Test
     @RealTime
     void crashes() throws Exception {

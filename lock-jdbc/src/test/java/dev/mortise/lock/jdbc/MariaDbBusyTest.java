@@ -30,7 +30,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.mariadb.jdbc.MariaDbDataSource;
 
-/** The shared cases on MariaDB, and statements and sessions that are killed. */
+/** Runs {@link ServerBusySuite} on MariaDB, and also kills statements and sessions. */
 @RealTime
 class MariaDbBusyTest extends ServerBusySuite<MariaDbStore> {
     MariaDbBusyTest() {
@@ -114,8 +114,8 @@ class MariaDbBusyTest extends ServerBusySuite<MariaDbStore> {
     }
 
     /**
-     * Statements and sessions are killed at random instants, for both strategies: no two holders, tokens grow, an outcome
-     * that is called certain is so, and in the end every name is free and nobody has a key (MY-07).
+     * Kills statements and sessions at random under both strategies. Exclusion and token order hold, and a failure that
+     * reports no effect had none. Afterwards every name and key is free.
      */
     @Test
     void killsAtRandomInstants() throws Exception {

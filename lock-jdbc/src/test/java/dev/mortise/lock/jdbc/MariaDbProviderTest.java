@@ -44,14 +44,14 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** URLs, options, rights and servers of MariaDB: what works, and what is refused with what to do. */
+/** Tests which MariaDB URLs, options, privileges and servers are accepted, and the advice for refused ones. */
 class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     @TempDir
     static Path folder;
 
     private static Certificates certificates;
 
-    /** With a binary log and TLS; its settings are changed by single tests, and set back. */
+    /** A server with a binary log and TLS. Tests that change its settings restore them. */
     private static MariaDbServer server;
 
     MariaDbProviderTest() {
@@ -71,7 +71,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     @BeforeAll
     static void start() throws IOException {
         certificates = new Certificates(folder);
-        // The server's own user must be able to read them.
+        // The server's system user must be able to read the certificates.
         folder.toFile().setExecutable(true, false);
         folder.toFile().setReadable(true, false);
         for (Path each : List.of(certificates.pem("ca"), certificates.pem("server"), certificates.key("server"))) {
@@ -91,7 +91,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         server.close();
     }
 
-    /** Found as a service, with its options; advisory is the default, and both promise what they declare. */
+    /** ServiceLoader finds the provider with its options and guarantees. The default strategy is {@code advisory}. */
     @Test
     void declares() {
         assertThat(ServiceLoader.load(BackendProvider.class)).anySatisfy(provider -> {
@@ -123,7 +123,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 .hasMessageContaining("sessions");
     }
 
-    /** A URL that cannot be used is not shown: there may be a password in it. */
+    /** Errors do not show an invalid URL, because it may contain a password. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -142,7 +142,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
     }
 
-    /** Nobody listens; no such database; a host that cannot be read; nor is the password shown by any of these. */
+    /** A closed port, a malformed port and a missing database each fail, without showing the password. */
     @Test
     void nothingThere() throws IOException {
         int port = Ports.free();
@@ -161,7 +161,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 .hasMessageContaining("create that database");
     }
 
-    /** The odd name of a database is quoted, and cannot break out of a statement. */
+    /** An unusual database name is quoted, and cannot inject SQL. */
     @Test
     void oddDatabase() {
         String database = "x`; DROP DATABASE " + store.database + "; -- ü'\"";
@@ -178,7 +178,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 .hasMessageContaining("database");
     }
 
-    /** Who may not make the table is told what to run; when it is there, SELECT, INSERT and UPDATE are enough. */
+    /** A user that may not create the table gets advice. Once it exists, SELECT, INSERT and UPDATE are enough. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
     void leastRights(String strategy) throws Exception {
@@ -206,12 +206,12 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
             assertThatThrownBy(() -> own.client(less, CALL_TIMEOUT))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("GRANT SELECT, INSERT, UPDATE");
-            // With the right to make the table, it is made.
+            // A user with the CREATE privilege creates the table.
             server.sql("DROP TABLE " + own.database + ".mortise_lock");
             String maker = own.user("SELECT, INSERT, UPDATE, CREATE");
             LockBackend before = own.client(maker, CALL_TIMEOUT);
             granted(before, claim("n"));
-            // Taken away later: said so, and nothing was done.
+            // After a privilege is revoked, the error gives advice and reports no effect.
             server.sql("REVOKE UPDATE ON " + own.database + ".mortise_lock FROM " + maker + "@'%'");
             assertThatThrownBy(() -> granted(before, claim("m")))
                     .isInstanceOfSatisfying(
@@ -221,7 +221,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         }
     }
 
-    /** Settings under which what was committed may be lost: less is promised. */
+    /** If the server's settings can lose commits, exclusion is not declared to survive a restart. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -246,7 +246,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         }
     }
 
-    /** A server that is read-only, or copies another, or whose log cannot take our commits, is refused. */
+    /** A server is refused if it is read-only, is a replica, or has a statement-based binary log. */
     @Test
     void serversThatCannot() {
         store.client();
@@ -277,7 +277,10 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         store.client();
     }
 
-    /** By what a server says of itself: Galera (MY-08), too old (MY-03), MySQL. */
+    /**
+     * The server's variables reveal Galera, an old version, MySQL, sysdate-is-now and read-only InnoDB, which are
+     * refused.
+     */
     @Test
     void otherServers() {
         Map<String, String> good = Map.of("VERSION", "10.6.0-MariaDB", "READ_ONLY", "OFF", "WSREP_ON", "OFF");
@@ -307,7 +310,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
 
     // ---- TLS -----------------------------------------------------------------------------------------------------
 
-    /** A user who must come with TLS and a certificate of the authority's: with them he works, else he is told. */
+    /** A user that requires TLS with a client certificate can connect with one, and otherwise gets advice. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
     @Slow("TLS configuration")
@@ -324,7 +327,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                     login));
             Grant grant = granted(client, claim("n"));
             assertThat(client.release(grant.claim())).isTrue();
-            // Without TLS, and with TLS but no certificate.
+            // Connect without TLS, and with TLS but no client certificate.
             for (String options : List.of("?sslMode=disable", trusting)) {
                 assertThatThrownBy(() -> open(server.url(own.database) + options, login))
                         .isInstanceOf(LockStoreException.class)
@@ -332,7 +335,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                         .hasMessageContaining("sslMode=verify-full")
                         .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("only-for-tests"));
             }
-            // A server of another authority, or of another name, is not spoken to.
+            // The client refuses a server whose certificate authority it does not trust.
             for (String options : List.of(
                     "?sslMode=verify-full&serverSslCert=" + certificates.pem("other-ca"), "?sslMode=verify-full")) {
                 assertThatThrownBy(() -> open(server.url(own.database) + options, login))
@@ -343,7 +346,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         }
     }
 
-    /** A server that lets nobody in without TLS. */
+    /** The server requires TLS from all users. */
     @Test
     void tlsDemanded() {
         server.sql("SET GLOBAL require_secure_transport = ON");
@@ -370,7 +373,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         }
     }
 
-    /** Of the client's certificate alone. */
+    /** Returns a key store with only the client's key and certificate. */
     private static Path clientsKeyStore() throws IOException, GeneralSecurityException {
         char[] password = "only-for-tests".toCharArray();
         KeyStore every = KeyStore.getInstance(folder.resolve("all.p12").toFile(), password);

@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** One of MariaDB, in a database of its own; each client is a user. */
+/** The fault fixture for MariaDB, in a database of its own. Each client is a separate user. */
 final class MariaDbScene extends AdvisoryScene {
     private final MariaDbServer server;
     private final MariaDbStore store;
@@ -12,7 +12,7 @@ final class MariaDbScene extends AdvisoryScene {
     MariaDbScene(MariaDbServer server) {
         this.server = server;
         store = new MariaDbStore(server, "advisory");
-        // Shows who has which lock.
+        // The plugin shows which session has which named lock.
         server.sql("INSTALL PLUGIN IF NOT EXISTS metadata_lock_info SONAME 'metadata_lock_info'");
     }
 
@@ -57,12 +57,12 @@ final class MariaDbScene extends AdvisoryScene {
     @Override
     void terminate(String client) {
         for (int session : sessions(client, true)) {
-            // One that has ended meanwhile is none to fail for.
+            // The handler ignores error 1094, for a session that has already ended.
             server.sql("BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR 1094 BEGIN END; KILL HARD " + session + "; END");
         }
     }
 
-    /** It has only one. */
+    /** MariaDB has only one process, so this crashes the server. */
     @Override
     void killProcess(String client) {
         crash();

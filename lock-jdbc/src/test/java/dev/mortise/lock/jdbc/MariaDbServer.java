@@ -15,9 +15,9 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * A MariaDB or MySQL server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket in
- * that folder, and with the settings under which what is committed is on the disk. Its administrator {@code test} needs
- * no password; databases and users are made by the tests.
+ * A MariaDB or MySQL server for tests. It keeps its data and socket in a temporary folder, listens on a free loopback
+ * port, and flushes each commit. Its administrator {@code test} has no password. The tests create their own databases
+ * and users.
  */
 public final class MariaDbServer extends ManagedServer {
     private static final List<String> SETTINGS = List.of(
@@ -25,7 +25,7 @@ public final class MariaDbServer extends ManagedServer {
             "--skip-name-resolve",
             "--max-connections=200",
             "--innodb-buffer-pool-size=32M",
-            // One a process is limited by the kernel, and several servers run here.
+            // The kernel limits the number of AIO contexts, and several servers run at once.
             "--innodb-use-native-aio=0",
             "--innodb-flush-log-at-trx-commit=1");
 
@@ -40,17 +40,17 @@ public final class MariaDbServer extends ManagedServer {
     private final Map<String, String> environment;
     private int port;
 
-    /** With these options of mariadbd over those of the others. */
+    /** Starts MariaDB with these options, which override the common ones. */
     public MariaDbServer(String... settings) {
         this(Map.of(), settings);
     }
 
-    /** With these variables in its environment, such as TZ. */
+    /** Starts MariaDB with additional environment variables, such as TZ. */
     MariaDbServer(Map<String, String> environment, String... settings) {
         this(false, environment, settings);
     }
 
-    /** A MySQL server instead. */
+    /** Starts a MySQL server. */
     public static MariaDbServer mySql(Map<String, String> environment, String... settings) {
         return new MariaDbServer(true, environment, settings);
     }
@@ -83,7 +83,7 @@ public final class MariaDbServer extends ManagedServer {
             forMysqlUser(folder);
             data = folder.resolve("data");
             Template.copy(Path.of(program()), mysql ? MySql::install : this::install, data);
-            // Run by the server at each start, before it answers.
+            // The server runs this file at each start, before it accepts connections.
             Files.write(
                     folder.resolve("init.sql"),
                     List.of(
@@ -97,7 +97,7 @@ public final class MariaDbServer extends ManagedServer {
         }
     }
 
-    /** The one that most tests share; ends with this JVM. */
+    /** Returns the server that most tests share, which ends with this JVM. */
     static synchronized MariaDbServer shared() {
         if (shared == null) {
             shared = new MariaDbServer();
@@ -154,7 +154,7 @@ public final class MariaDbServer extends ManagedServer {
                 "--port=" + port,
                 "--socket=" + folder.resolve("s"),
                 "--pid-file=" + folder.resolve("pid"),
-                // One that starts deletes the temporary tables of all that share it.
+                // A starting server deletes all temporary tables in its tmpdir, so servers must not share one.
                 "--tmpdir=" + folder,
                 "--init-file=" + folder.resolve("init.sql")));
         if (root) {
@@ -186,7 +186,7 @@ public final class MariaDbServer extends ManagedServer {
         return process.pid();
     }
 
-    /** Without user and options. */
+    /** Returns the database's URL, without a user or options. */
     public String url(String database) {
         return scheme() + "://127.0.0.1:" + port + "/" + database;
     }
@@ -201,7 +201,7 @@ public final class MariaDbServer extends ManagedServer {
         return folder;
     }
 
-    /** Ends it in order; it can be started again. */
+    /** Shuts the server down cleanly. It can be started again. */
     void stop() {
         process.stop("TERM");
     }

@@ -42,9 +42,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Whatever a server of MariaDB, a session or a pool has set, locks work; and what they cost, counted by the server. */
+/**
+ * Locks work under any settings of a MariaDB server, session or pool. Also counts each operation's statements at the
+ * server.
+ */
 class MariaDbSettingsTest {
-    /** In a zone with daylight saving. */
+    /** The server runs in a time zone with daylight saving. */
     private static MariaDbServer server;
 
     private MariaDbStore store;
@@ -79,7 +82,7 @@ class MariaDbSettingsTest {
                         context(CALL_TIMEOUT)));
     }
 
-    /** Every operation does what it should, against a client with the usual settings. */
+    /** Runs every operation, and checks its effect with a second client that has the default settings. */
     private void works(LockBackend client) {
         LockBackend other = store.client();
         Stopwatch watch = Stopwatch.start();
@@ -103,7 +106,10 @@ class MariaDbSettingsTest {
         other.release(after.claim());
     }
 
-    /** Settings of a session, by the driver's URL; the last ones are what a server or user may have as defaults. */
+    /**
+     * Locks work under each of these session settings, which the URL applies and which a server or user may have as
+     * defaults.
+     */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -134,7 +140,7 @@ class MariaDbSettingsTest {
         works(client);
     }
 
-    /** The zone of the client's machine, and the server's, have no part in it; nor has a clock that stands (RT-02). */
+    /** The time zones of the client and the server affect neither expiry nor tokens. */
     @Test
     void zones() throws Exception {
         assertThat(server.text("SELECT @@system_time_zone")).startsWith("N");
@@ -173,7 +179,7 @@ class MariaDbSettingsTest {
         return new HikariDataSource(config);
     }
 
-    /** Each way a pool can be set up: it works, and what is borrowed next is as it was. */
+    /** Locks work with each pool configuration, and the next borrower finds the connection unchanged. */
     @ParameterizedTest
     @ValueSource(strings = {"", "TRANSACTION_READ_COMMITTED", "TRANSACTION_SERIALIZABLE"})
     void pools(String isolation) throws Exception {
@@ -224,7 +230,7 @@ class MariaDbSettingsTest {
         assertThat(store.number("SELECT count(*) FROM mine")).isZero();
     }
 
-    /** Always this connection, as a data source does that binds it to the caller's transaction. */
+    /** Returns a DataSource that always gives this connection, like one that is bound to the caller's transaction. */
     static DataSource one(Connection connection) {
         Connection kept = (Connection) Proxy.newProxyInstance(
                 MariaDbSettingsTest.class.getClassLoader(),
@@ -244,7 +250,9 @@ class MariaDbSettingsTest {
 
     // ---- Costs
 
-    /** Of a table with few rows, too, a renewal looks at its own alone: others, which it would lock, are being renewed as well. */
+    /**
+     * Even in a small table, a renewal reads only its own rows. A scan would lock rows that other clients are renewing.
+     */
     @Test
     void renewalsLookAtTheirOwnRows() throws Exception {
         LockBackend client = open("", "table");
@@ -270,9 +278,9 @@ class MariaDbSettingsTest {
         void run() throws Exception;
     }
 
-    /** How many statements the server got for it, beside those by which we ask. */
+    /** Returns how many statements the server received during the action, excluding those of the measurement. */
     private long questions(Act act) throws Exception {
-        // What it costs to ask twice, with nothing between.
+        // Measure the cost of reading the counter itself.
         long before = status("QUESTIONS");
         long asking = status("QUESTIONS") - before;
         before = status("QUESTIONS");
@@ -280,14 +288,14 @@ class MariaDbSettingsTest {
         return status("QUESTIONS") - before - asking;
     }
 
-    /** Bytes in the log. */
+    /** Returns how many bytes the server wrote to its redo log during the action. */
     private long written(Act act) throws Exception {
         long before = status("INNODB_LSN_CURRENT");
         act.run();
         return status("INNODB_LSN_CURRENT") - before;
     }
 
-    /** One statement each; who loses reads, and writes nothing; a thousand leases are one statement. */
+    /** Each operation costs one statement, even the renewal of a thousand leases. A refused acquire writes nothing. */
     @Test
     void statements() throws Exception {
         LockBackend client = open("", "table");
@@ -308,7 +316,7 @@ class MariaDbSettingsTest {
         assertThat(questions(() -> client.adopt(heir, last))).isEqualTo(1);
         assertThat(questions(() -> client.holder("n"))).isEqualTo(1);
         assertThat(questions(() -> assertThat(client.release(last)).isTrue())).isEqualTo(1);
-        // What is not live is looked for once more, to be cleared.
+        // A release that finds no live claim sends a second statement to clear an expired one.
         assertThat(questions(() -> assertThat(client.release(last)).isFalse())).isEqualTo(2);
         List<Grant> many = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
@@ -318,14 +326,14 @@ class MariaDbSettingsTest {
                 .isEqualTo(1);
         LockBackend loser = open("", "table");
         acquire(loser, claim("n1"));
-        // The server may write for itself meanwhile (a checkpoint, a purge), but not each time; 200 locks of a row that
-        // wrote would be tens of thousands of bytes, each time.
+        // The server's own writes (a checkpoint, a purge) can disturb some rounds, but not all. If the 200 attempts
+        // wrote, every round would log tens of thousands of bytes.
         long fewest = Long.MAX_VALUE;
         for (int round = 0; round < 5 && fewest >= 3_000; round++) {
             long bytes = written(() -> {
                 for (int i = 0; i < 100; i++) {
                     acquire(loser, claim("n1"));
-                    // Without having seen it held before.
+                    // The client has not seen this name held before.
                     acquire(loser, claim("n" + i));
                 }
             });
@@ -334,7 +342,10 @@ class MariaDbSettingsTest {
         assertThat(fewest).isLessThan(3_000);
     }
 
-    /** Over the application's DataSource: one more, and two where the isolation is MariaDB's default. */
+    /**
+     * Over the application's DataSource a call costs one more statement, or three more under MariaDB's default
+     * isolation.
+     */
     @Test
     void statementsOverADataSource() throws Exception {
         try (HikariDataSource usual = pool("", true, false, "");
@@ -342,7 +353,7 @@ class MariaDbSettingsTest {
             LockBackend a = store.opened(JdbcLocks.table(usual));
             LockBackend b = store.opened(JdbcLocks.table(cheap));
             Claim claim = claim("n");
-            // With a connection that was made before, and that the pool tries no more.
+            // Warm up, so that the pools neither open nor validate a connection during the count.
             for (int i = 0; i < 2; i++) {
                 granted(a, claim);
                 granted(b, claim);
@@ -352,7 +363,7 @@ class MariaDbSettingsTest {
         }
     }
 
-    /** In a large table rows are found by their key. */
+    /** In a large table, each statement finds its rows by primary key. */
     @Test
     void rowsAreFoundByKey() throws Exception {
         MariaDbDialect dialect = (MariaDbDialect) store.dialect(CALL_TIMEOUT, connection -> connection);
@@ -382,7 +393,7 @@ class MariaDbSettingsTest {
         }
     }
 
-    /** How many rows the server read for it. */
+    /** Returns how many rows the server read for the statement. */
     private static long rows(Connection connection, String sql, Object... parameters) throws SQLException {
         try (Statement reset = connection.createStatement();
                 PreparedStatement statement = connection.prepareStatement(sql)) {

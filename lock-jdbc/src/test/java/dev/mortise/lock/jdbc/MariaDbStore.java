@@ -18,7 +18,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
-/** A database of its own in a MariaDB or MySQL server. */
+/** A test's own database in a MariaDB or MySQL server. */
 final class MariaDbStore extends ServerStore {
     private static final AtomicInteger DATABASES = new AtomicInteger();
     private static final AtomicInteger USERS = new AtomicInteger();
@@ -34,7 +34,7 @@ final class MariaDbStore extends ServerStore {
         this(server, server.port(), strategy);
     }
 
-    /** With another way to the server for clients: the port of a proxy. */
+    /** Clients connect to {@code port}, which may be a proxy's. */
     MariaDbStore(MariaDbServer server, int port, String strategy) {
         super(port, strategy);
         this.server = server;
@@ -52,7 +52,7 @@ final class MariaDbStore extends ServerStore {
         return server.scheme() + "://127.0.0.1:" + port + "/" + database;
     }
 
-    /** A user with these rights on the table; its password is its name. */
+    /** Creates a user with these privileges on the lock table, whose password is its name. */
     String user(String rights) {
         String user = "u" + USERS.incrementAndGet();
         server.sql("CREATE USER " + user + "@'%' IDENTIFIED BY '" + user + "'");
@@ -77,7 +77,7 @@ final class MariaDbStore extends ServerStore {
         return "TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', UTC_TIMESTAMP(6)) DIV 1000";
     }
 
-    /** Not the rows, which a renewal skips when they are locked, and a look does not wait for. */
+    /** Locks the table, because renewals skip locked rows and lookups do not wait for them. */
     @Override
     String standstill() {
         return "LOCK TABLES mortise_lock WRITE";
@@ -102,7 +102,7 @@ final class MariaDbStore extends ServerStore {
         return opened(AdvisoryBackend.open(dialect, context, sessions));
     }
 
-    /** Connections of our own, wrapped. */
+    /** Returns a source of wrapped connections that the backend owns. */
     ConnectionSource source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         MariaDbUrl url = new MariaDbUrl(uri(), callTimeout, strategy.equals("advisory"));
         return source(url.store(), url::connect, wrapping);

@@ -4,7 +4,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** Locks in a table of MariaDB keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on MariaDB with strategy {@code table}. */
 class MariaDbTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {

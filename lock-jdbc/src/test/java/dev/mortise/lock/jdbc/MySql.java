@@ -14,7 +14,7 @@ final class MySql {
 
     private MySql() {}
 
-    /** The values, without those for MySQL in the two CI tiers, which announce that they leave them out. */
+    /** Drops the MySQL kinds if {@code mortise.skip-mysql} is set, as it is in the two CI tiers. */
     static <E extends Enum<E>> Stream<E> ifInTier(Stream<E> kinds) {
         return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || !Boolean.getBoolean("mortise.skip-mysql"));
     }
@@ -33,7 +33,7 @@ final class MySql {
         return program.toString();
     }
 
-    /** See {@link Template.Maker}. */
+    /** Initializes a MySQL data folder, as a {@link Template.Maker}. */
     static Path install() throws IOException {
         Path made = Files.createTempDirectory("mmys");
         List<String> command = new ArrayList<>(List.of(

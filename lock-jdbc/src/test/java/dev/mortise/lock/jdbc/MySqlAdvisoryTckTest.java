@@ -5,7 +5,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** The kit on MySQL with strategy {@code advisory}. */
+/** Runs the kit on MySQL with strategy {@code advisory}. */
 @Slow("CI installs no MySQL")
 class MySqlAdvisoryTckTest extends StoreTck {
     @Override

@@ -6,7 +6,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** The kit on {@link JdbcLocks#table}. */
+/** Runs the kit on {@link JdbcLocks#table} with MySQL. */
 @Slow("CI installs no MySQL")
 class MySqlOverHikariTckTest extends StoreTck {
     @Override

@@ -8,7 +8,7 @@ import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
 import java.util.Map;
 
-/** Opens the store at the given path, takes one lock, and says what came of it. */
+/** A child process that opens the SQLite file at the given path, tries one lock, and prints the result. */
 final class Opener {
     private Opener() {}
 

@@ -10,7 +10,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 
-/** A PgBouncer of a test's own in front of a server, on a free port of the loopback. Everybody is {@code test} there. */
+/** A test's own PgBouncer in front of a server, on a free loopback port. It logs every client in as {@code test}. */
 final class PgBouncer implements AutoCloseable {
 
     private final ServerProcess process = new ServerProcess();
@@ -18,7 +18,7 @@ final class PgBouncer implements AutoCloseable {
     private final boolean root = System.getProperty("user.name").equals("root");
     private final int port;
 
-    /** With these lines in its section [pgbouncer], pool_mode among them. */
+    /** Starts PgBouncer with these lines, which include pool_mode, in its section [pgbouncer]. */
     PgBouncer(PostgresServer server, String... settings) {
         try {
             port = Ports.free();
@@ -34,7 +34,7 @@ final class PgBouncer implements AutoCloseable {
             Path ini = Files.write(folder.resolve("pgbouncer.ini"), lines);
             List<String> command = new ArrayList<>();
             if (root) {
-                // It refuses to run as root.
+                // PgBouncer refuses to run as root.
                 Collections.addAll(command, "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups");
             }
             Collections.addAll(command, program(), ini.toString());

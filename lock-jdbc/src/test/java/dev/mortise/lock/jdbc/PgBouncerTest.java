@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A PgBouncer is between: where a session does not stay with its connection, nobody is let in (PG-01, PG-02, HP-01). */
+/** Tests strategy {@code advisory} behind PgBouncer. It is refused unless each connection keeps its server session. */
 @RealTime
 class PgBouncerTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
@@ -52,7 +52,7 @@ class PgBouncerTest {
     @BeforeEach
     void open() {
         scene = new Scene(server);
-        // Makes the table.
+        // The first client creates the table.
         scene.client("first").close();
     }
 
@@ -70,7 +70,10 @@ class PgBouncerTest {
         return scene.open(scene.url(bouncer.port(), client), Duration.ofSeconds(3));
     }
 
-    /** Sessions change under us. Refused at once, also where each of our connections happens to come to the same one. */
+    /**
+     * Transaction and statement pooling are refused at connect, even if every request happens to get the same server
+     * session.
+     */
     @ParameterizedTest
     @ValueSource(strings = {"transaction", "statement"})
     void transactionsArePooled(String mode) throws Exception {
@@ -86,7 +89,7 @@ class PgBouncerTest {
                         .hasMessageContaining("strategy=table");
             }
             assertThat(scene.advisoryLocks()).isZero();
-            // The table needs no session.
+            // Strategy table needs no session state.
             LockBackend table = scene.open(
                     scene.url(bouncer.port(), "table") + "&prepareThreshold=0",
                     Map.of("strategy", "table", "schema", scene.schema(), "user", "test"),
@@ -97,7 +100,9 @@ class PgBouncerTest {
         }
     }
 
-    /** The same while others use the same pool, so that sessions come in any order. */
+    /**
+     * Transaction pooling is also refused while other clients use the pool, so that sessions are assigned in any order.
+     */
     @Test
     void aBusyPoolOfTransactions() throws Exception {
         try (PgBouncer bouncer = new PgBouncer(
@@ -135,7 +140,7 @@ class PgBouncerTest {
         }
     }
 
-    /** A session stays with its connection; it is used again by the next one, reset or not. */
+    /** Session pooling works, whether or not PgBouncer resets a session before reusing it. */
     @ParameterizedTest
     @ValueSource(strings = {"server_reset_query = DISCARD ALL", "server_reset_query ="})
     void sessionsArePooled(String reset) throws Exception {
@@ -152,7 +157,7 @@ class PgBouncerTest {
             assertThat(scene.holds.take(two, "n", LEASE)).isEmpty();
             assertThat(scene.holds.take(direct, "n", LEASE)).isEmpty();
             assertThat(scene.holds.renew(one, first)).isTrue();
-            // In the server's queue.
+            // The second client waits in the server's queue.
             Future<Attempt> waiting =
                     threads.submit(() -> two.acquire(Holds.claim("n", LEASE), Duration.ofSeconds(20)));
             assertThat(scene.holds.release(one, first)).isTrue();
@@ -160,7 +165,8 @@ class PgBouncerTest {
             assertThat(attempt.grant()).isPresent();
             assertThat(attempt.grant().orElseThrow().token()).isGreaterThan(first.token);
             assertThat(two.release(attempt.grant().orElseThrow().claim())).isTrue();
-            // A holder that closes without releasing: its session is in the pool, its lock is not.
+            // A holder closes without releasing. Its session returns to the pool, but must not keep the lock beyond the
+            // lease.
             LockBackend three = Scene.surely(() -> through(bouncer, "three"));
             Hold left = scene.holds.sure(three, "n", LEASE);
             three.close();
@@ -169,7 +175,7 @@ class PgBouncerTest {
             closed.assertWithin(LEASE.plusSeconds(2));
             assertThat(next.token).isGreaterThan(left.token);
             assertThat(scene.holds.release(two, next)).isTrue();
-            // Sessions are used by one after the other, and are never wrong.
+            // Exclusion holds while clients reuse each other's sessions.
             try (Load load = new Load(
                     scene.holds,
                     List.of(one, two, direct),
@@ -181,11 +187,13 @@ class PgBouncerTest {
                 load.awaitService(Duration.ofSeconds(30));
             }
         }
-        // Ended by the server, if by nobody else.
+        // At the latest, the server's idle timeout frees the remaining keys.
         await().until(() -> scene.advisoryLocks() == 0);
     }
 
-    /** The holder is cut off from the bouncer, which does not notice: the server ends the session behind it all the same. */
+    /**
+     * The holder is cut off from PgBouncer, which does not notice. The server still ends the idle session behind it.
+     */
     @Test
     void aSilentHolderBehindASessionPool() throws Exception {
         try (PgBouncer bouncer = new PgBouncer(

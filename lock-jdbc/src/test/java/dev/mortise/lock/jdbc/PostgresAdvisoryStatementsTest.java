@@ -30,8 +30,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * What each operation of the strategy advisory costs: statements and writes counted by the server, and requests, each of
- * which is one way there and back, by the driver.
+ * Counts the cost of each operation of strategy {@code advisory}: statements and writes at the server, and round trips
+ * at the driver.
  */
 class PostgresAdvisoryStatementsTest {
     private final AtomicInteger requests = new AtomicInteger();
@@ -77,10 +77,10 @@ class PostgresAdvisoryStatementsTest {
                 context(CALL_TIMEOUT),
                 50));
         counted = "FROM pg_stat_statements s JOIN pg_roles r ON r.oid = s.userid WHERE r.rolname = '" + role + "'"
-                // To see whether a session is alive that was idle for a second: on a machine that stalls.
+                // Ignore the validation of a session that was idle for a second, which a stalled machine can cause.
                 + " AND s.query <> 'SELECT $1'";
         admin = store.server.connect();
-        // The statements are prepared at the server from the fifth time on.
+        // Warm up the session, so that its setup is not counted.
         Claim first = claim("first");
         granted(client, first);
         client.release(first);
@@ -122,7 +122,7 @@ class PostgresAdvisoryStatementsTest {
         reset();
     }
 
-    /** Acquire, renewal and release: one request and two statements each; asked again, it is a renewal. */
+    /** Acquire, renewal and release each cost one request of two statements. A repeated acquire is a renewal. */
     @Test
     void uncontended() throws Exception {
         for (int i = 0; i < 8; i++) {
@@ -140,7 +140,7 @@ class PostgresAdvisoryStatementsTest {
         assertCost(1, 1, false);
     }
 
-    /** Who loses writes nothing: two requests, the second to learn how long. */
+    /** A refused acquire writes nothing. It costs two requests, of which the second reads the remaining lease. */
     @Test
     void losers() throws Exception {
         granted(store.client(), claim("n"));
@@ -152,7 +152,9 @@ class PostgresAdvisoryStatementsTest {
         }
     }
 
-    /** A wait in the queue: the two of a loser, the wait, and the row; however long it is. */
+    /**
+     * A short wait in the queue costs four requests: the two of a refused acquire, the wait, and the write of the row.
+     */
     @Test
     void waiting() throws Exception {
         LockBackend other = store.client();
@@ -169,7 +171,7 @@ class PostgresAdvisoryStatementsTest {
         assertCost(4, 7, true);
     }
 
-    /** Sessions are used again: a hundred locks one after the other need one, and claims side by side one each. */
+    /** Sessions are reused: a hundred successive locks need one, and concurrent claims need one each. */
     @Test
     @RealTime
     void sessions() throws Exception {
@@ -178,7 +180,7 @@ class PostgresAdvisoryStatementsTest {
             granted(client, claim);
             client.release(claim);
         }
-        // Two for each, and one where the session is told of another lease.
+        // Each lock costs two requests, and one more when the session is reconfigured for another lease.
         assertThat(requests.get()).isEqualTo(299);
         assertThat(connections).hasSize(1);
         List<Claim> claims = new ArrayList<>();
@@ -194,7 +196,7 @@ class PostgresAdvisoryStatementsTest {
         claims.forEach(client::release);
     }
 
-    /** Each session has our settings and those of its claim's lease, whatever the role's are. */
+    /** Each session has Mortise's settings and its claim's idle timeout, whatever the role's settings are. */
     @Test
     void settings() throws Exception {
         for (int seconds : new int[] {7, 50, 7}) {

@@ -5,7 +5,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** Advisory locks of PostgreSQL keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on PostgreSQL with strategy {@code advisory}. */
 class PostgresAdvisoryTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {

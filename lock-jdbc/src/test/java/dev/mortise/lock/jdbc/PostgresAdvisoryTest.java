@@ -48,7 +48,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The strategy advisory on PostgreSQL: sessions, keys and rows, and what is left of them when one of them goes. */
+/** Tests strategy {@code advisory} on PostgreSQL: keys, lost sessions and responses, waiting, and limits. */
 class PostgresAdvisoryTest {
     private static final Duration SHORT = Duration.ofMillis(600);
     private static final Duration LONG = Duration.ofSeconds(20);
@@ -74,7 +74,7 @@ class PostgresAdvisoryTest {
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 
-    // ---- The server's side ---------------------------------------------------------------------------------------
+    // ---- Helpers
 
     private long key(String name) {
         return AdvisoryDialect.hash(store.schema, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
@@ -85,7 +85,7 @@ class PostgresAdvisoryTest {
                 + key(name) + " AND " + (granted ? "" : "NOT ") + "granted";
     }
 
-    /** Over one connection, because to connect takes as long as a short lease, on a busy machine. */
+    /** Reuses one connection, because on a busy machine connecting takes as long as a short lease. */
     private synchronized long number(String sql) {
         try (Statement statement = admin.createStatement();
                 ResultSet rows = statement.executeQuery(sql)) {
@@ -121,9 +121,9 @@ class PostgresAdvisoryTest {
         return waiter.get(30, TimeUnit.SECONDS).grant().orElseThrow(() -> new AssertionError("not granted"));
     }
 
-    // ---- Keys ----------------------------------------------------------------------------------------------------
+    // ---- Keys
 
-    /** The derivation of a key is frozen: with another, two versions would not exclude each other in the queue. */
+    /** The derivation of a key must never change, or two versions would wait in different queues. */
     @Test
     void keysAreForEver() {
         assertThat(AdvisoryDialect.hash("public", LockTable.DEFAULT_NAME, "invoice-42"))
@@ -132,7 +132,7 @@ class PostgresAdvisoryTest {
                 .isNotEqualTo(AdvisoryDialect.hash("publica", LockTable.DEFAULT_NAME, ""));
     }
 
-    /** A stranger, or another name, has this number as a key: it costs a moment, and decides nothing. */
+    /** Another application's lock on the same key only delays the grant briefly. */
     @Test
     void aStrangersKey() throws Exception {
         try (Connection stranger = store.sql();
@@ -144,18 +144,21 @@ class PostgresAdvisoryTest {
             assertThat(client.renew(List.of(grant)).live()).hasSize(1);
             assertThat(client.release(claim)).isTrue();
             grant(waiter(rival, claim("n"), LONG));
-            // It was not taken from the stranger.
+            // The other application still has its advisory lock.
             assertThat(having("n")).isEqualTo(1);
-            // The same bits as two numbers are another key.
+            // The same bits, given as two numbers, are a different key.
             statement.execute("SELECT pg_advisory_lock(" + (int) (key("m") >> 32) + ", " + (int) key("m") + ")");
             granted(client, claim("m"));
             assertThat(having("m")).isEqualTo(1);
         }
     }
 
-    // ---- A session that dies while its holder lives --------------------------------------------------------------
+    // ---- Lost sessions
 
-    /** The holder's session is ended: nobody else gets in, and the holder goes on with its token, and with the key. */
+    /**
+     * After the holder's session is terminated, it still excludes others. Its renewal keeps the token and retakes the
+     * key.
+     */
     @Test
     @RealTime
     void holderOutlivesItsSession() {
@@ -168,7 +171,7 @@ class PostgresAdvisoryTest {
             Attempt refused = attempt(rival, claim("n"));
             assertThat(refused.grant()).isEmpty();
             TestStore.assertRestOfLease(refused.rest().orElseThrow(), watch);
-            // The one who looked has given the key back.
+            // The refused client has unlocked the key.
             assertThat(having("n")).isZero();
             assertThat(client.renew(List.of(grant)).live())
                     .singleElement()
@@ -181,8 +184,8 @@ class PostgresAdvisoryTest {
     }
 
     /**
-     * Another one waits in the queue, and gets the key when the holder's session dies: it waits out the lease, however
-     * often the holder renews it without a key, and its own session is not idle meanwhile.
+     * A queued waiter gets the key when the holder's session dies. It waits for the row while the holder renews without
+     * the key, and its polling keeps its own session alive.
      */
     @Test
     @RealTime
@@ -211,7 +214,10 @@ class PostgresAdvisoryTest {
         assertThat(having("n")).isZero();
     }
 
-    /** Two orphans in a row, with unequal leases: each is waited out to its own end, and not longer. */
+    /**
+     * Successive holders with different leases lose their sessions. Each next grant waits for the previous lease to
+     * end.
+     */
     @Test
     @RealTime
     void orphansInARow() throws Exception {
@@ -222,7 +228,7 @@ class PostgresAdvisoryTest {
             token = grant.token();
             terminate("n");
             Grant next = grant(waiter(rival, claim("n", SHORT), LONG));
-            // Not its since, which may be a moment earlier: when the request was sent.
+            // Use the current time: the new grant's since is when its request was sent, which may be slightly earlier.
             assertThat(System.nanoTime() - grant.since()).isGreaterThan(lease.toNanos() - 1_000_000);
             assertThat(next.token()).isGreaterThan(token);
             token = next.token();
@@ -230,7 +236,7 @@ class PostgresAdvisoryTest {
         }
     }
 
-    /** Neither renewed nor released, and its client alive: the server takes the key back, and the row ends. */
+    /** A live client neither renews nor releases. The server frees its key, and its row expires. */
     @Test
     void silentHolderLosesKeyAndRow() throws Exception {
         long before = System.nanoTime();
@@ -238,14 +244,14 @@ class PostgresAdvisoryTest {
         assertThat(having("n")).isEqualTo(1);
         await().pollInterval(Duration.ofMillis(5)).until(() -> having("n") == 0);
         assertThat(System.nanoTime() - before).isGreaterThan(SHORT.toNanos());
-        // Whoever looks first gets it, with no patience at all.
+        // An acquire without patience then succeeds.
         await().pollInterval(Duration.ofMillis(5))
                 .until(() -> acquire(rival, claim("n")).isPresent());
         assertThat(client.renew(List.of(grant)).ended()).containsExactly(grant);
         assertThat(client.release(grant.claim())).isFalse();
     }
 
-    /** The lock is free, and a session that nobody uses any more has its key: neither who tries nor who waits is kept. */
+    /** The row is free, but an abandoned session has the key. An acquire succeeds with or without patience. */
     @ParameterizedTest
     @ValueSource(ints = {0, 600_000})
     void keyOfADeadSession(int patience) throws Exception {
@@ -262,7 +268,10 @@ class PostgresAdvisoryTest {
         assertThat(having("n")).isEqualTo(1);
     }
 
-    /** The row has ended, and the key is still there: the next one does not wait for it, and the late holder learns it. */
+    /**
+     * The row has expired, but its holder still has the key. The next acquire does not wait, and the former holder's
+     * renewal fails.
+     */
     @Test
     void lateKey() throws Exception {
         Grant late = granted(client, claim("n"));
@@ -271,18 +280,18 @@ class PostgresAdvisoryTest {
         Grant next = granted(rival, claim);
         assertThat(next.token()).isGreaterThan(late.token());
         assertThat(client.renew(List.of(late)).ended()).containsExactly(late);
-        // Its session is closed, and its process at the server ends a moment later.
+        // The former holder closes its session, whose server process ends a moment later.
         await().until(() -> having("n") == 0);
         assertThat(client.release(late.claim())).isFalse();
-        // And the next one has the key from its first renewal on.
+        // The new holder takes the key at its first renewal.
         assertThat(rival.renew(List.of(next)).live()).hasSize(1);
         assertThat(having("n")).isEqualTo(1);
         assertThat(rival.release(claim)).isTrue();
     }
 
-    // ---- Answers that are lost -----------------------------------------------------------------------------------
+    // ---- Lost responses
 
-    /** The grant's commit is there and its answer is not: asked again it is the same grant; released, the lock is free. */
+    /** A grant commits, but its response is lost. A retry returns the same grant, and a release frees the lock. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void answerOfAGrantLost(boolean again) {
@@ -303,7 +312,7 @@ class PostgresAdvisoryTest {
         assertThat(granted(rival, claim("n")).token()).isGreaterThan(token);
     }
 
-    /** Released, and the answer lost: it is said so; asked again it is no, and the lock is free, and unlocked once. */
+    /** A release whose response is lost reports an unknown outcome. A retry returns false, and the lock is free. */
     @Test
     void answerOfAReleaseLost() {
         AtomicBoolean lose = new AtomicBoolean(true);
@@ -319,19 +328,18 @@ class PostgresAdvisoryTest {
         assertThat(having("n")).isEqualTo(1);
     }
 
-    /** The session died before the release: its row is cleared over another. */
+    /** If the session dies before the release, the row is cleared over another session. */
     @Test
     void releaseAfterTheSession() {
         Claim claim = claim("n");
         granted(client, claim);
         terminate("n");
-        // Its connection is known to be broken only by the request, whose outcome is then not known: a second one
-        // tells.
+        // Only the request reveals the broken connection, and its outcome may then be unknown, so retry.
         await().ignoreExceptions().until(() -> client.release(claim));
         assertThat(acquire(rival, claim("n"))).isPresent();
     }
 
-    /** A renewal without an answer costs the session, and neither the lease nor the key. */
+    /** A lost renewal response closes the session. The lease continues, and a later renewal retakes the key. */
     @Test
     void answerOfARenewalLost() {
         AtomicBoolean lose = new AtomicBoolean();
@@ -345,7 +353,7 @@ class PostgresAdvisoryTest {
         });
     }
 
-    // ---- Waiting -------------------------------------------------------------------------------------------------
+    // ---- Waiting
 
     /** Waiters queue in the server, and are served one at a time. */
     @Test
@@ -374,7 +382,7 @@ class PostgresAdvisoryTest {
         }
     }
 
-    /** A wait is as long as the patience, whatever the call timeout and the role's own limits are, on one session. */
+    /** A wait lasts for the patience on one session, regardless of the call timeout and the role's timeouts. */
     @Test
     @RealTime
     void waitIsNotCutShort() throws Exception {
@@ -387,7 +395,7 @@ class PostgresAdvisoryTest {
         long pid = await().until(() -> number("SELECT pid " + locks("n", false)), found -> found != 0);
         long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(2_500);
         await().pollInterval(Duration.ofMillis(50)).until(() -> {
-            // Between two slices nobody waits.
+            // Between two slices, no session is waiting.
             assertThat(number("SELECT pid " + locks("n", false))).isIn(pid, 0L);
             return System.nanoTime() - end > 0;
         });
@@ -396,7 +404,7 @@ class PostgresAdvisoryTest {
         assertThat(number("SELECT pid " + locks("n", true))).isEqualTo(pid);
     }
 
-    /** The patience ends in the queue: refused, with nothing left in it. */
+    /** When the patience ends, the acquire is refused and leaves the queue. */
     @Test
     @RealTime
     void patienceEnds() throws Exception {
@@ -413,7 +421,7 @@ class PostgresAdvisoryTest {
         assertThat(having("n")).isEqualTo(1);
     }
 
-    /** An interrupt in the queue ends the wait; the server forgets the waiter, and the next one in it gets the lock. */
+    /** An interrupt ends a wait and removes it from the server's queue. The next waiter gets the lock. */
     @Test
     @RealTime
     void interrupt() throws Exception {
@@ -446,7 +454,7 @@ class PostgresAdvisoryTest {
         grant(next);
     }
 
-    /** A release from another thread ends the wait of its own acquire; close() ends all of the client's. */
+    /** Releasing a claim from another thread ends its wait. Closing the client ends all of its waits. */
     @Test
     void waitsAreEndedByReleaseAndClose() throws Exception {
         granted(client, claim("n"));
@@ -467,7 +475,7 @@ class PostgresAdvisoryTest {
         await().until(() -> waiting("n") == 0);
     }
 
-    /** Eight wait in the server; who comes later is told "held", and costs nothing there. */
+    /** At most eight acquires of a client wait in the server. Further ones are refused at once. */
     @Test
     void noMoreThanEightWait() throws Exception {
         rival = store.client(Map.of("sessions", "20"));
@@ -481,15 +489,15 @@ class PostgresAdvisoryTest {
         granted(client, claim("m"));
         assertThat(waiter(rival, claim("m"), LONG).get(10, TimeUnit.SECONDS).grant())
                 .isEmpty();
-        // And what needs no wait is as before.
+        // An acquire that needs no wait still succeeds.
         granted(rival, claim("free"));
         await().until(() -> number(all) == Claims.MAX_WAITERS);
         rival.close();
     }
 
-    // ---- Bounds --------------------------------------------------------------------------------------------------
+    // ---- Limits
 
-    /** The server has no connection left for the role: said so, within the patience and the call timeout. */
+    /** At the role's connection limit, an acquire fails with advice, and held locks still renew. */
     @Test
     @RealTime
     void serverIsFull() throws Exception {
@@ -510,7 +518,7 @@ class PostgresAdvisoryTest {
         granted(limited, claim("c"));
     }
 
-    /** Idle sessions are closed by us after half a lease, and not left for the server to end. */
+    /** The client closes idle sessions after half a lease, before the server would end them. */
     @Test
     @Slow("connection housekeeping")
     void idleSessionsAreClosed() {
@@ -526,12 +534,12 @@ class PostgresAdvisoryTest {
         assertThat(number(sessions)).isEqualTo(5);
         claims.forEach(own::release);
         await().atMost(Duration.ofSeconds(10)).until(() -> number(sessions) == 0);
-        // No word of the server's, and it goes on as if nothing had been.
+        // The next acquire opens a new session, without an error.
         granted(own, claim("n"));
         assertThat(number(sessions)).isEqualTo(1);
     }
 
-    /** A claim that was left to itself gives its session back, too. */
+    /** An abandoned claim frees its session when it expires. */
     @Test
     void forgottenClaimsGiveTheirSessionsBack() throws Exception {
         LockBackend small = store.opened(store.advisory(context(CALL_TIMEOUT), 1, UnaryOperator.identity()));
@@ -545,9 +553,12 @@ class PostgresAdvisoryTest {
         });
     }
 
-    // ---- Faults inside of the server -----------------------------------------------------------------------------
+    // ---- Faults inside the server
 
-    /** Its row is locked by somebody else: no grant, and the key is free again, also through the same client. */
+    /**
+     * If another transaction locks the row, the acquire fails and frees the key. The same client can acquire
+     * afterwards.
+     */
     @Test
     @RealTime
     void rowLockedFromOutside() throws Exception {
@@ -572,7 +583,10 @@ class PostgresAdvisoryTest {
         granted(hasty, claim("n"));
     }
 
-    /** A holder's row is locked by somebody else: its renewal is unknown, then goes on over its own session. */
+    /**
+     * While another transaction locks a holder's row, its renewal is unknown. It succeeds afterwards, and the session
+     * keeps the key.
+     */
     @Test
     void heldRowLockedFromOutside() throws Exception {
         Grant grant = granted(client, claim("n"));
@@ -592,8 +606,8 @@ class PostgresAdvisoryTest {
     }
 
     /**
-     * Statements cancelled and sessions ended at random instants, while clients lock and release: no two holders, tokens
-     * grow, and in the end nobody has a key, and every name is free.
+     * Cancels statements and terminates sessions at random while clients acquire and release. Exclusion and token order
+     * hold, and afterwards every name and key is free.
      */
     @Test
     @RealTime
@@ -623,7 +637,7 @@ class PostgresAdvisoryTest {
                             holders.get(name).decrementAndGet();
                         }
                     } catch (LockStoreException e) {
-                        // Released below all the same.
+                        // The claim is released below in any case.
                     }
                     await().atMost(Duration.ofSeconds(20))
                             .ignoreExceptionsInstanceOf(LockStoreException.class)
@@ -657,7 +671,7 @@ class PostgresAdvisoryTest {
         granted(client, claim("b"));
     }
 
-    // ---- Rows ----------------------------------------------------------------------------------------------------
+    // ---- Rows
 
     /** A row written before the clock was set back ends one lease from now, and not a year later. */
     @Test
@@ -668,7 +682,7 @@ class PostgresAdvisoryTest {
         grant(waiter(rival, claim("n"), Duration.ofSeconds(10)));
     }
 
-    /** What is renewed late has ended, also if nobody came: it is not revived. */
+    /** A late renewal does not revive an expired claim, even if no other client has taken the lock. */
     @Test
     void lateRenewal() throws Exception {
         Grant grant = granted(client, claim("n"));
@@ -679,7 +693,7 @@ class PostgresAdvisoryTest {
         assertThat(granted(client, grant.claim()).token()).isGreaterThan(grant.token());
     }
 
-    /** Asked again for a live owner: the same token, one key, taken once. */
+    /** A repeated acquire for a live owner returns the same token, and does not take the key again. */
     @Test
     void askedAgain() {
         Claim claim = claim("n");
@@ -688,7 +702,7 @@ class PostgresAdvisoryTest {
             assertThat(granted(client, claim).token()).isEqualTo(grant.token());
         }
         assertThat(client.release(claim)).isTrue();
-        // Taken twice it would still be there.
+        // A key that was taken twice would still be held.
         assertThat(having("n")).isZero();
         assertThat(client.release(claim)).isFalse();
     }

@@ -23,7 +23,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.postgresql.ds.PGSimpleDataSource;
 
-/** The shared cases on PostgreSQL, and its deadlocks, cancellations and statement timeout. */
+/** Runs {@link ServerBusySuite} on PostgreSQL, and also tests deadlocks, cancellations and statement timeouts. */
 @RealTime
 class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
     PostgresBusyTest() {
@@ -88,7 +88,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
                 + condition);
     }
 
-    /** Many acquires that wait for locked rows take no session from renewals, releases and looks (RT-10). */
+    /** Acquires that wait for locked rows take no session from renewals, releases and lookups. */
     @Test
     void waitersHoldUpNobody() throws Exception {
         LockBackend client = client(LONG);
@@ -116,7 +116,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
         }
     }
 
-    /** A statement that the server cancels was not done, and is done again. */
+    /** A cancelled statement has no effect, and is retried. */
     @Test
     void cancelled() throws Exception {
         LockBackend client = client(LONG);
@@ -128,12 +128,15 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
         assertThat(acquiring.get(20, TimeUnit.SECONDS).grant()).isPresent();
     }
 
-    /** Deadlocks with a stranger who locks a row and then the table: he or we are the victim, and we try again (RT-06). */
+    /**
+     * Another transaction locks a row and then the table, which causes a deadlock. The acquire succeeds whichever is
+     * the victim.
+     */
     @Test
     void deadlocksAreTriedAgain() throws Exception {
         store.server.sql(
                 "ALTER ROLE " + user + " SET deadlock_timeout = '120ms'",
-                // Our waits then do not end before the server looks for deadlocks.
+                // A lock wait must last until the server checks for deadlocks.
                 "ALTER ROLE " + user + " SET lock_timeout = '10s'");
         LockBackend client = client(LONG);
         Claim first = claim("n");
@@ -162,15 +165,15 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
         return store.number("SELECT deadlocks FROM pg_stat_database WHERE datname = 'postgres'");
     }
 
-    /** A statement that its role's statement_timeout ends was not done: said so, with the setting's name. */
+    /** If the role's statement_timeout ends a statement, the error reports no effect and names that setting. */
     @Test
     void statementTimeout() throws Exception {
-        // Well below the shortest wait for a row, which is told of otherwise.
+        // The timeout is well below the shortest wait for a row, which gives a different error.
         store.server.sql("ALTER ROLE " + user + " SET statement_timeout = '75ms'");
         LockBackend client = clientOverDataSource(Duration.ofSeconds(3));
         client.release(granted(client, claim("n")).claim());
         lock("n");
-        // On a busy machine the last answer can be too late, and then nobody knows.
+        // On a busy machine the last response can miss the deadline, and the outcome is then unknown.
         await().untilAsserted(() -> assertThatThrownBy(() -> granted(client, claim("n")))
                 .isInstanceOfSatisfying(
                         LockStoreException.class,

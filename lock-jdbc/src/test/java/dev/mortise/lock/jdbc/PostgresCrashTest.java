@@ -47,8 +47,8 @@ class PostgresCrashTest {
     }
 
     /**
-     * Killed with SIGKILL in the middle of grants, again and again: no token is handed out again or falls, what was held is
-     * still held, and clients from before go on by themselves.
+     * Repeatedly kills the server with SIGKILL during grants. No token repeats or decreases, held locks stay held, and
+     * the client reconnects.
      */
     @Test
     void tokensOutliveCrashes() throws Exception {
@@ -72,7 +72,7 @@ class PostgresCrashTest {
                                 Optional<Grant> grant =
                                         client.acquire(claim, Duration.ZERO).grant();
                                 if (grant.isEmpty()) {
-                                    // One that came late, after its release: undone by releasing it once more.
+                                    // An earlier acquire took effect after its release, so release it again.
                                     assertThat(unknown).isNotEmpty();
                                     unknown.forEach(client::release);
                                     continue;
@@ -82,7 +82,7 @@ class PostgresCrashTest {
                                 last.put(name, token);
                                 grants.incrementAndGet();
                             } catch (LockStoreException e) {
-                                // Killed under way: what came of it is not known.
+                                // The server died during the request, so its outcome is unknown.
                                 unknown.add(claim);
                             }
                             await().atMost(Duration.ofSeconds(60))
@@ -112,8 +112,8 @@ class PostgresCrashTest {
     }
 
     /**
-     * A server that has stopped in the middle of everything, its machine alive: each call ends within its limit, with an
-     * outcome that is not known; and what it then does late, the repeated release undoes.
+     * While the server is paused, each call fails within its timeout. A repeated release undoes an acquire that the
+     * server executes late.
      */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** PostgreSQL with migrations, broken networks, several hosts and PgBouncer. */
+/** Tests PostgreSQL with migrations, broken networks, several hosts and PgBouncer. */
 @RealTime
 class PostgresDeploymentTest {
     private static final Duration HOUR = Duration.ofHours(1);
@@ -115,7 +115,7 @@ class PostgresDeploymentTest {
     void strategyTableWorksBehindAnUnmodifiedPgBouncer(String mode) throws Exception {
         try (PgBouncer bouncer = new PgBouncer(server, "pool_mode = " + mode)) {
             List<LockBackend> clients = List.of(open(url(bouncer.port()), "table"), open(url(bouncer.port()), "table"));
-            // More often than the driver's threshold for named statements.
+            // Repeat beyond the driver's threshold for named statements.
             for (int i = 0; i < 16; i++) {
                 LockBackend holder = clients.get(i % 2);
                 Grant grant = granted(holder, claim("a"));

@@ -6,7 +6,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** The kit on {@link JdbcLocks#table}. */
+/** Runs the kit on {@link JdbcLocks#table} with PostgreSQL. */
 @Slow("a second run of the whole kit on this store")
 class PostgresOverHikariTckTest extends StoreTck {
     @Override

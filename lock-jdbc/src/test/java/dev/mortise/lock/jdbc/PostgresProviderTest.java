@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What can be wrong with a URL, a server or a role: one clear message each, without a secret. */
+/** Each problem with a PostgreSQL URL, server or role gives one clear error, without a secret. */
 class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
     PostgresProviderTest() {
         super(new PostgresStore());
@@ -55,7 +55,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
         assertThat(new JdbcProvider().schemes()).containsOnlyKeys("jdbc:sqlite");
     }
 
-    /** Neither failover nor a step of the clock is promised; what is, is SQLite's. */
+    /** Exclusion survives the same events as on SQLite, and neither a failover nor a clock step. */
     @Test
     void declares() {
         assertThat(PostgresDialect.GUARANTEES.exclusionSurvives())
@@ -68,7 +68,9 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
         assertThat(store.client().guarantees()).isSameAs(PostgresDialect.GUARANTEES);
     }
 
-    /** Without an option it is advisory; both strategies promise what they declare, and no other is known. */
+    /**
+     * The default strategy is {@code advisory}, and both survive the same events. Invalid strategy options are refused.
+     */
     @Test
     void strategies() {
         assertThat(new PostgresProvider().schemes())
@@ -90,7 +92,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                 .hasMessageContaining("sessions");
     }
 
-    /** A URL that cannot be read is not shown: there may be a password in it. */
+    /** Errors do not show an invalid URL, because it may contain a password. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -107,7 +109,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                 .satisfies(e -> assertThat(stackTrace(e)).doesNotContain("s3cret"));
     }
 
-    /** Nobody listens, no such database, no such schema. */
+    /** A closed port, a missing database and a missing schema each fail with advice. */
     @Test
     void nothingThere() throws IOException {
         int port = Ports.free();
@@ -129,7 +131,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                 .hasMessageContaining("schema");
     }
 
-    /** The odd name of a schema is quoted, and cannot break out of a statement. */
+    /** An unusual schema name is quoted, and cannot inject SQL. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
     void oddSchema(String strategy) {
@@ -145,7 +147,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
         store.client();
     }
 
-    /** Who may not make the table is told what to run; when it is there, SELECT, INSERT and UPDATE are enough. */
+    /** A role that may not create the table gets advice. Once it exists, SELECT, INSERT and UPDATE are enough. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
     void leastRights(String strategy) throws Exception {
@@ -164,7 +166,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
         LockBackend client = store.client(role, CALL_TIMEOUT);
         assertThat(client.renew(List.of(granted(client, claim("n")))).live()).hasSize(1);
-        // Taken away later: said so, and nothing was done.
+        // After a privilege is revoked, the error gives advice and reports no effect.
         store.server.sql("REVOKE UPDATE ON " + store.schema + ".mortise_lock FROM " + role);
         assertThatThrownBy(() -> granted(client, claim("m")))
                 .isInstanceOfSatisfying(
@@ -173,7 +175,9 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                 .hasMessageContaining("GRANT");
     }
 
-    /** A server that may lose what it has committed promises less; a replica is refused, with the way to the primary. */
+    /**
+     * A server that can lose commits declares weaker guarantees. A replica is refused with advice to use the primary.
+     */
     @Test
     @RealTime
     void serversThatCannotKeepIt() throws Exception {
@@ -200,7 +204,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                         .hasMessageContaining("primary");
             }
             for (LockBackend client : clients) {
-                // A client from before finds its sessions dead, and learns the same.
+                // An existing client first finds its sessions dead, and then gets the same refusal.
                 assertThatThrownBy(() -> granted(client, claim("m"))).isInstanceOf(LockStoreException.class);
                 assertThatThrownBy(() -> granted(client, claim("m")))
                         .isInstanceOfSatisfying(

@@ -26,14 +26,14 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The least rights that the docs page lists: with exactly these everything works, and each one that lacks is named. */
+/** The documented minimum privileges are sufficient, and errors name each missing one. */
 class PostgresRightsTest {
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private PostgresStore store;
 
-    /** Nobody may do anything by default, not even connect. */
+    /** Revokes all default privileges, including CONNECT. */
     @BeforeAll
     static void start() {
         server = new PostgresServer();
@@ -56,7 +56,7 @@ class PostgresRightsTest {
         store.close();
     }
 
-    /** With a password that is its name, and no rights. */
+    /** Creates a role with only these privileges, whose password is its name. */
     private String role(String... grants) {
         String role = "least" + store.schema + "_" + grants.length;
         server.sql("CREATE ROLE " + role + " LOGIN PASSWORD '" + role + "'");
@@ -85,7 +85,7 @@ class PostgresRightsTest {
         Grant next = waiting.get(30, TimeUnit.SECONDS).grant().orElseGet(() -> granted(other, claim("n", lease)));
         assertThat(next.token()).isGreaterThan(grant.token());
         assertThat(other.release(next.claim())).isTrue();
-        // One that ends by itself, its session killed under it.
+        // This claim's session is terminated, and its lease expires.
         Duration briefly = Duration.ofMillis(500);
         Grant orphan = granted(client, claim("n", briefly));
         server.sql("SELECT pg_terminate_backend(l.pid) FROM pg_locks l WHERE l.locktype = 'advisory'");
@@ -96,7 +96,7 @@ class PostgresRightsTest {
         assertThat(other.release(last.claim())).isTrue();
     }
 
-    /** A role that may make the table. */
+    /** A role with the CREATE privilege creates the table and uses it. */
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
     void withDdl(String strategy) throws Exception {
@@ -104,7 +104,7 @@ class PostgresRightsTest {
         everything(client(role, strategy), client(role, strategy));
     }
 
-    /** A role that may not, once somebody else has made it; and what each right is for. */
+    /** A role without CREATE can use an existing table. Each missing privilege gives its own error. */
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
     void withoutDdl(String strategy) throws Exception {
@@ -136,7 +136,7 @@ class PostgresRightsTest {
         everything(client(role, strategy), client(role, strategy));
     }
 
-    /** Names and a schema that would break out of a statement, if they were ever part of one. */
+    /** Lock names and a schema name that look like SQL are treated as text. */
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
     void oddNames(String strategy) {

@@ -19,13 +19,13 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A PostgreSQL server of the tests' own: its data in a temporary folder, on a free port of the loopback, with its socket
- * in that folder. Its superuser {@code test} needs no password; everybody else does.
+ * A PostgreSQL server for tests. It keeps its data and socket in a temporary folder, and listens on a free loopback
+ * port. Only its superuser {@code test} needs no password.
  */
 public final class PostgresServer extends ManagedServer {
     private static final Path BINARIES = Path.of("/usr/lib/postgresql");
 
-    /** Nothing but what we do writes to the log of this server, so that writes can be counted. */
+    /** These settings minimize background writes to the WAL, so that tests can count their own. */
     private static final List<String> SETTINGS = List.of(
             "listen_addresses=127.0.0.1",
             "fsync=on",
@@ -34,12 +34,11 @@ public final class PostgresServer extends ManagedServer {
             "max_wal_senders=0",
             "autovacuum=off",
             "max_connections=150",
-            // Not SCRAM, whose 4,096 rounds for each connection a JVM without C2 computes slowly. (PostgresTlsTest has
-            // it.)
+            // SCRAM's 4,096 rounds per connection are slow in a JVM without C2. PostgresTlsTest covers SCRAM.
             "password_encryption=md5",
             "shared_buffers=16MB",
             "checkpoint_timeout=1h",
-            // After a kill: not file by file, which takes a second.
+            // By default, recovery syncs each file separately, which takes a second.
             "recovery_init_sync_method=syncfs");
 
     private static PostgresServer shared;
@@ -51,7 +50,7 @@ public final class PostgresServer extends ManagedServer {
     private final boolean root = System.getProperty("user.name").equals("root");
     private int port;
 
-    /** With these settings over those of the others. */
+    /** Settings that override {@link #SETTINGS}. */
     private final List<String> settings;
 
     private final Map<String, String> environment;
@@ -60,16 +59,16 @@ public final class PostgresServer extends ManagedServer {
         this(Map.of(), settings);
     }
 
-    /** With these variables in the environment of its processes. */
+    /** Starts the server with additional environment variables. */
     PostgresServer(Map<String, String> environment, String... settings) {
         this(environment, 0, settings);
     }
 
     /**
-     * A stand-by of a server that has {@code wal_level=replica} and wal senders, with settings like that one's. By the
-     * name {@code standby}.
+     * Starts a standby named {@code standby}. The primary needs {@code wal_level=replica} and WAL senders, and the
+     * settings should match the primary's.
      *
-     * @param primary the port by which it reaches that server, now and later: of a proxy, as a rule
+     * @param primary the port of the primary, or of a proxy to it, for both the base backup and replication
      */
     static PostgresServer standby(int primary, String... settings) {
         return new PostgresServer(Map.of(), primary, settings);
@@ -112,7 +111,7 @@ public final class PostgresServer extends ManagedServer {
         return made;
     }
 
-    /** The one that most tests share; ends with this JVM. */
+    /** Returns the server that most tests share, which ends with this JVM. */
     static synchronized PostgresServer shared() {
         if (shared == null) {
             shared = new PostgresServer();
@@ -142,7 +141,7 @@ public final class PostgresServer extends ManagedServer {
     private List<String> asPostgres(String program, String... arguments) {
         List<String> command = new ArrayList<>();
         if (root) {
-            // It refuses to run as root. Not runuser, which would be the process that we then stop and kill.
+            // PostgreSQL refuses to run as root. With runuser, signals would go to that wrapper instead of the server.
             Collections.addAll(command, "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups");
         }
         command.add(bin.resolve(program).toString());
@@ -201,7 +200,7 @@ public final class PostgresServer extends ManagedServer {
         return port;
     }
 
-    /** Without user and options. */
+    /** Returns the URL of the database {@code postgres}, without a user or options. */
     public String url() {
         return url("postgres");
     }
@@ -216,7 +215,7 @@ public final class PostgresServer extends ManagedServer {
         return DriverManager.getConnection(url() + "?user=test");
     }
 
-    /** Of all its processes. */
+    /** Returns the ids of all the server's processes. */
     public List<Long> pids() {
         return process.processes().stream().map(ProcessHandle::pid).collect(Collectors.toList());
     }
@@ -225,12 +224,12 @@ public final class PostgresServer extends ManagedServer {
         return data;
     }
 
-    /** All that it has written to its log. */
+    /** Returns the server's log so far. */
     String log() {
         return process.log();
     }
 
-    /** Writes a file into its data folder, as its own. */
+    /** Writes a file into the data folder, owned by the server's user. */
     void write(String name, String content) {
         try {
             Path file = Files.writeString(data.resolve(name), content);
@@ -243,12 +242,12 @@ public final class PostgresServer extends ManagedServer {
         }
     }
 
-    /** Makes a primary of a stand-by. */
+    /** Promotes this standby to a primary. */
     void promote() {
         run(asPostgres("pg_ctl", "promote", "-D", data.toString()));
     }
 
-    /** Kills one of its processes; the server then ends all sessions, and recovers by itself. */
+    /** Kills one server process. The server then ends all sessions and runs crash recovery. */
     void killBackend(int pid) {
         ProcessHandle backend = process.processes().stream()
                 .filter(each -> each.pid() == pid)
@@ -257,7 +256,7 @@ public final class PostgresServer extends ManagedServer {
         backend.destroyForcibly();
     }
 
-    /** Ends it in good order, without waiting for those who are connected. */
+    /** Shuts the server down cleanly, without waiting for clients to disconnect. */
     void stop() {
         process.stop("INT");
     }

@@ -42,7 +42,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Whatever a role, a database or a pool has set, locks work, or are refused with what to do (RT-02, RT-05, RT-17). */
+/** Under any settings of a PostgreSQL role, database or pool, locks either work or are refused with advice. */
 class PostgresSettingsTest {
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private PostgresStore store;
@@ -65,7 +65,7 @@ class PostgresSettingsTest {
         return role;
     }
 
-    /** Every operation does what it should, against a client with the usual settings. */
+    /** Runs every operation, and checks its effect with a second client that has the default settings. */
     private void works(LockBackend client) {
         LockBackend other = store.client();
         Stopwatch watch = Stopwatch.start();
@@ -83,7 +83,7 @@ class PostgresSettingsTest {
         other.release(after.claim());
     }
 
-    /** Eight clients at once on each of the names: one winner each, and no error. */
+    /** Races all clients for each name, and asserts one winner per name and no error. */
     private void contend(List<LockBackend> clients, int names) throws Exception {
         CyclicBarrier barrier = new CyclicBarrier(clients.size());
         AtomicInteger[] winners = new AtomicInteger[names];
@@ -141,7 +141,10 @@ class PostgresSettingsTest {
         works(client);
     }
 
-    /** Longer than a session goes untried here, and longer than this machine may take between two statements. */
+    /**
+     * The client replaces sessions that the server ends as idle. The timeout exceeds both the idle time after which a
+     * session is validated and any pause of this machine.
+     */
     @Test
     @RealTime
     void sessionsThatTheServerEnds() throws Exception {
@@ -152,7 +155,7 @@ class PostgresSettingsTest {
         works(client);
     }
 
-    /** With SERIALIZABLE as the default of the role, different names do not disturb each other (RT-17). */
+    /** If the role defaults to SERIALIZABLE, contention causes no serialization failure for the caller. */
     @Test
     void contention() throws Exception {
         String role = role("default_transaction_isolation = 'serializable'");
@@ -163,7 +166,7 @@ class PostgresSettingsTest {
         contend(clients, 40);
     }
 
-    /** The zone of the client's machine has no part in it (RT-02). */
+    /** The time zones of the client and the role have no effect. */
     @Test
     void zones() {
         TimeZone before = TimeZone.getDefault();
@@ -200,7 +203,7 @@ class PostgresSettingsTest {
         return store.opened(JdbcLocks.table(dataSource, store.schema, context(CALL_TIMEOUT)));
     }
 
-    /** Each way a pool can be set up: it works, and what is borrowed next is as it was. */
+    /** Locks work with each pool configuration, and the next borrower finds the connection unchanged. */
     @ParameterizedTest
     @ValueSource(
             strings = {
@@ -241,7 +244,7 @@ class PostgresSettingsTest {
         }
     }
 
-    /** A connection that is not pooled is given back, and to the database, as it was. */
+    /** A connection without a pool, which nothing else would reset, keeps its settings. */
     @Test
     void givenBackAsItWas() throws Exception {
         try (Connection mine = store.sql()) {
@@ -266,7 +269,7 @@ class PostgresSettingsTest {
         }
     }
 
-    /** Always this connection, as a data source does that binds it to the caller's transaction. */
+    /** Returns a DataSource that always gives this connection, like one that is bound to the caller's transaction. */
     private static DataSource one(Connection connection) {
         Connection kept = (Connection) Proxy.newProxyInstance(
                 PostgresSettingsTest.class.getClassLoader(),
@@ -306,7 +309,7 @@ class PostgresSettingsTest {
         assertThat(store.number("SELECT count(*) FROM mine")).isZero();
     }
 
-    /** Settings of a role that an application's pool then has: worked around, declared, or refused with what to do. */
+    /** A role's settings in the application's pool are either overridden or refused with advice. */
     @Test
     void rolesOfPools() throws Exception {
         for (String setting : List.of(
@@ -331,7 +334,7 @@ class PostgresSettingsTest {
         }
     }
 
-    /** Under SERIALIZABLE in the pool's connections too: one winner each, no serialization failure to the caller. */
+    /** If the pool uses SERIALIZABLE, each name has one winner, and the caller sees no serialization failure. */
     @Test
     void contentionInPools() throws Exception {
         try (HikariDataSource pool =
@@ -344,7 +347,7 @@ class PostgresSettingsTest {
         }
     }
 
-    /** Waiting and holding keep no connection: a pool of two serves ten threads and their work (PG-07, HP-01). */
+    /** Neither waiting nor holding keeps a connection, so a pool of two serves ten threads and their work. */
     @Test
     void smallPools() throws Exception {
         try (HikariDataSource pool = pool(role(), 2);
@@ -370,7 +373,7 @@ class PostgresSettingsTest {
         }
     }
 
-    /** Another database than PostgreSQL is refused by name. */
+    /** A DataSource of an unsupported database is refused, and the error names the database. */
     @Test
     void otherDatabases() {
         org.sqlite.SQLiteDataSource sqlite = new org.sqlite.SQLiteDataSource();

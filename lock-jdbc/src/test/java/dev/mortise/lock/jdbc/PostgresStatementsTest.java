@@ -26,7 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.postgresql.ds.PGSimpleDataSource;
 
-/** What each operation costs, counted by the server: all statements of the client's role, BEGIN, SET and COMMIT too. */
+/** Counts each operation's statements at the server, including BEGIN, SET and COMMIT. */
 class PostgresStatementsTest {
     private PostgresStore store;
     private LockBackend client;
@@ -64,7 +64,7 @@ class PostgresStatementsTest {
         }
     }
 
-    /** Statements since the last call, and how many records they wrote. */
+    /** Asserts how many statements ran since the last reset, and whether they wrote to the WAL. */
     private void assertCost(int statements, boolean writes) throws SQLException {
         String sum = "SELECT coalesce(sum(%s), 0) FROM pg_stat_statements s JOIN pg_roles r ON r.oid = s.userid"
                 + " WHERE r.rolname = '" + role + "'";
@@ -77,7 +77,7 @@ class PostgresStatementsTest {
         reset();
     }
 
-    /** One statement each, in auto-commit, READ COMMITTED though the role's default is SERIALIZABLE. */
+    /** Each operation costs one statement, even though the role defaults to SERIALIZABLE. */
     @Test
     void uncontended() throws Exception {
         Claim claim = claim("n");
@@ -116,19 +116,18 @@ class PostgresStatementsTest {
         assertCost(0, false);
     }
 
-    /** Who loses writes nothing, from the first try on: not a byte in the log, so nothing to be flushed. */
+    /** A refused acquire writes nothing to the WAL, even at its first attempt, so it needs no flush. */
     @Test
     void losersDoNotWrite() throws Exception {
         granted(store.client(), claim("n"));
-        // What the first reader of a new version may tidy up, is tidied up.
+        // The first read of a new row version may write during cleanup, so do it before counting.
         client.holder("n");
         reset();
         assertThat(acquire(client, claim("n"))).isEmpty();
         assertCost(2, false);
         Claim loser = claim("n");
-        // A few bytes may be of our own looks into the catalog; 300 locks of a row would be tens of thousands, each
-        // time.
-        // The server may write for itself meanwhile (checkpoints, vacuum), but not each time.
+        // Catalog reads may log a few bytes, and the server's own writes (checkpoints, vacuum) can disturb some rounds.
+        // If the 300 attempts locked the row, every round would log tens of thousands of bytes.
         long written = Long.MAX_VALUE;
         for (int round = 0; round < 5 && written >= 3_000; round++) {
             reset();
@@ -142,7 +141,9 @@ class PostgresStatementsTest {
         assertThat(written).isLessThan(3_000);
     }
 
-    /** Over the application's DataSource it is the same; with another isolation, one more statement in the same request. */
+    /**
+     * Over the application's DataSource the cost is the same. Another isolation adds one statement to the same request.
+     */
     @Test
     @RealTime
     void overADataSource() throws Exception {
@@ -151,7 +152,7 @@ class PostgresStatementsTest {
         dataSource.setUser(role);
         dataSource.setPassword(role);
         LockBackend serializable = store.opened(JdbcLocks.table(dataSource, store.schema, context(CALL_TIMEOUT)));
-        // What the driver asks for at each connection.
+        // Count the statements that the driver sends for each new connection.
         reset();
         dataSource.getConnection().close();
         int connecting = (int) one("SELECT coalesce(sum(calls), 0) FROM pg_stat_statements s JOIN pg_roles r"
@@ -168,7 +169,7 @@ class PostgresStatementsTest {
         assertCost(connecting + 1, true);
     }
 
-    /** In a large table rows are found by their key, with and without statistics, by generic and special plans. */
+    /** In a large table, generic and custom plans find rows by primary key, with and without statistics. */
     @Test
     void rowsAreFoundByKey() throws Exception {
         PostgresDialect dialect = (PostgresDialect) store.dialect(CALL_TIMEOUT, connection -> connection);

@@ -15,7 +15,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 
-/** A schema of its own in a PostgreSQL server. */
+/** A test's own schema in a PostgreSQL server. */
 final class PostgresStore extends ServerStore {
     private static final AtomicInteger SCHEMAS = new AtomicInteger();
     private static final AtomicInteger ROLES = new AtomicInteger();
@@ -35,7 +35,7 @@ final class PostgresStore extends ServerStore {
         this(server, server.port(), strategy);
     }
 
-    /** With another way to the server for clients: the port of a proxy. */
+    /** Clients connect to {@code port}, which may be a proxy's. */
     PostgresStore(PostgresServer server, int port, String strategy) {
         super(port, strategy);
         this.server = server;
@@ -53,7 +53,7 @@ final class PostgresStore extends ServerStore {
         return "jdbc:postgresql://127.0.0.1:" + port + "/postgres";
     }
 
-    /** A role that may use the schema, with these settings of its own; its password is its name. */
+    /** Creates a role that may use the schema and has these settings. Its password is its name. */
     String role(boolean mayCreate, String... settings) {
         String role = "r" + ROLES.incrementAndGet();
         server.sql(
@@ -81,8 +81,8 @@ final class PostgresStore extends ServerStore {
     }
 
     /**
-     * Not a row, which a renewal skips when it is locked. A statement that waits for the table has begun as well, and so
-     * has its transaction. It gives up after a quarter of a second, and comes again.
+     * Locks the table, because renewals skip locked rows. A statement that waits for the table has already begun its
+     * transaction. It times out after 250 ms, and is retried.
      */
     @Override
     String standstill() {
@@ -103,7 +103,7 @@ final class PostgresStore extends ServerStore {
                 sessions));
     }
 
-    /** Connections of our own, wrapped. */
+    /** Returns a source of wrapped connections that the backend owns. */
     ConnectionSource source(Duration callTimeout, UnaryOperator<Connection> wrapping) {
         PostgresUrl url = new PostgresUrl(uri(), callTimeout);
         return source(url.store(), url::connect, wrapping);

@@ -4,7 +4,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
-/** Locks in a table of PostgreSQL keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on PostgreSQL with strategy {@code table}. */
 class PostgresTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {

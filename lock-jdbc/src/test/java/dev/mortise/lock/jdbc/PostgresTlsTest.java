@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A server that demands TLS, certificates and passwords: who gets in, and one clear message for each way not to. */
+/** Tests logins with TLS, certificates and passwords. Each kind of failure gives one clear error. */
 @Slow("TLS configuration")
 class PostgresTlsTest {
     @TempDir
@@ -39,7 +39,7 @@ class PostgresTlsTest {
     private static Certificates certificates;
     private static PostgresServer server;
 
-    /** Has a certificate of another host. */
+    /** A server whose certificate names another host. */
     private static PostgresServer misnamed;
 
     @BeforeAll
@@ -48,7 +48,7 @@ class PostgresTlsTest {
         server = server("server");
         misnamed = server("elsewhere");
         for (String name : List.of("client", "other-client")) {
-            // As the driver wants it.
+            // The driver requires that only the owner can read a key.
             Files.setPosixFilePermissions(certificates.key(name), PosixFilePermissions.fromString("rw-------"));
         }
     }
@@ -61,10 +61,10 @@ class PostgresTlsTest {
         made.write(
                 "pg_hba.conf",
                 "host all test 127.0.0.1/32 trust\n"
-                        // By its certificate, which has this name.
+                        // This role logs in with a certificate that has its name.
                         + "hostssl all client 127.0.0.1/32 cert\n"
                         + "hostssl all secretuser 127.0.0.1/32 scram-sha-256\n"
-                        // By both.
+                        // This role needs both a password and a certificate.
                         + "hostssl all strict 127.0.0.1/32 scram-sha-256 clientcert=verify-ca\n");
         made.sql(
                 "CREATE ROLE client LOGIN",
@@ -77,7 +77,7 @@ class PostgresTlsTest {
                 "SELECT pg_reload_conf()");
         await().until(() -> "on".equals(made.text("SHOW ssl")));
         try (PostgresStore store = new PostgresStore(made)) {
-            // Everybody's table.
+            // Create the table that all roles share.
             store.opened(new PostgresProvider()
                     .open(
                             store.uri(Map.of("schema", "locks", "user", "test", "strategy", "table")),
@@ -130,7 +130,7 @@ class PostgresTlsTest {
 
     private static void locks(LockBackend client) {
         try (client) {
-            // Each strategy has names of its own.
+            // Each strategy uses its own lock name.
             String name = client.getClass().getSimpleName();
             Grant grant = granted(client, claim(name, Duration.ofSeconds(20)));
             assertThat(client.renew(List.of(grant)).live()).hasSize(1);
@@ -162,12 +162,12 @@ class PostgresTlsTest {
     void whoDoesNot(String strategy) {
         String[] user = {"user", "secretuser", "password", "only-for-tests"};
         String[] strict = {"user", "strict", "password", "only-for-tests"};
-        // The server's certificate.
+        // The server's certificate is untrusted, or names another host.
         refusal(server, strategy, "localhost", trusting("other-ca"), user).contains("certificate", "sslrootcert");
         refusal(misnamed, strategy, "localhost", trusting("ca"), user).contains("certificate", "host");
-        // Without TLS.
+        // The client does not use TLS.
         refusal(server, strategy, "localhost", "sslmode=disable", user).contains("pg_hba.conf", "sslmode=");
-        // The client's.
+        // The client's certificate or password is missing or wrong.
         refusal(server, strategy, "localhost", trusting("ca"), strict).contains("certificate", "sslcert");
         refusal(server, strategy, "localhost", trusting("ca") + showing("other-client"), strict)
                 .contains("certificate", "sslcert");
@@ -185,10 +185,10 @@ class PostgresTlsTest {
                         "password",
                         "wr0ng")
                 .contains("password");
-        // By a server that has none.
+        // The server does not support TLS.
         refusal(PostgresServer.shared(), strategy, "localhost", trusting("ca"), user)
                 .contains("TLS", "ssl = on");
-        // Files that are not there are named.
+        // A certificate file is missing, or a key file is invalid.
         refusal(server, strategy, "localhost", "sslmode=verify-full&sslrootcert=" + folder.resolve("none.crt"), user)
                 .contains("none.crt", "check sslrootcert");
         refusal(

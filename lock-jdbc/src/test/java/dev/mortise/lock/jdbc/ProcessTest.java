@@ -24,7 +24,9 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Processes of their own, killed without a word. Each protocol once; the kits have processes for all databases. */
+/**
+ * Kills client processes without warning, once for each protocol. The kit's runs use child processes on every database.
+ */
 @ParameterizedClass
 @EnumSource(
         value = TestStore.Kind.class,
@@ -43,8 +45,9 @@ class ProcessTest {
     private int grants;
 
     /**
-     * Three processes in three time zones contend for three names, are stopped for longer than their leases and go on, are
-     * killed at any moment, also inside a commit, and replaced: no two leases overlap, tokens grow, and the locks of the killed come free by themselves (RT-02, RT-07, RT-11).
+     * Three processes in three time zones contend for three names. They are paused for longer than their leases, killed
+     * at random (even inside a commit), and replaced. No two leases overlap, tokens grow, and a killed holder's lock
+     * expires.
      */
     @Test
     void killedAtAnyMoment(@TempDir Path folder) throws Exception {
@@ -67,7 +70,7 @@ class ProcessTest {
                                 return lines[victim] >= told;
                             });
                     if (kill % 4 == 0) {
-                        // Stopped for longer than its lease, perhaps inside a commit; then it goes on.
+                        // Pause a process for longer than its lease, possibly inside a commit, and then resume it.
                         Child stopped = children[(victim + 1) % children.length];
                         stopped.signal("STOP");
                         long until = System.nanoTime() + 400_000_000;
@@ -80,7 +83,7 @@ class ProcessTest {
                     children[victim].kill();
                     drain(children[victim]);
                     lines[victim] = 0;
-                    // A name is to be had, while the other processes go on.
+                    // A name can still be acquired while the other processes run.
                     Claim claim = claim("n" + kill % NAMES, Duration.ofMillis(150));
                     await().pollInterval(Duration.ofMillis(1))
                             .atMost(Duration.ofSeconds(20))
@@ -96,7 +99,7 @@ class ProcessTest {
                     }
                 }
             }
-            // With all of them dead: within the longest lease that they asked for.
+            // After all processes are dead, every name is free within the longest lease.
             Stopwatch watch = Stopwatch.start();
             for (int name = 0; name < NAMES; name++) {
                 Claim claim = claim("n" + name);
@@ -161,7 +164,7 @@ class ProcessTest {
             case "RENEW" -> holds.get(words[1] + words[2]).renewed(Long.parseLong(words[3]));
             case "RELEASE" -> holds.get(words[1] + words[2]).endsBefore(Long.parseLong(words[3]));
             default -> {
-                // The last line of one who was killed may be cut.
+                // A killed process's last line may be truncated.
                 assertThat("GRANT RENEW RELEASE READY").as(line).contains(words[0]);
             }
         }

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class PublicApiTest {
 
-    /** No public type or member comes, goes or changes without its line in {@code public-api.txt}. */
+    /** Every change of the public API must be recorded in {@code public-api.txt}. */
     @Test
     void isReviewed() throws IOException {
         PublicApi.assertReviewed(JdbcFence.class);

@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** One of PostgreSQL, in a schema of its own. */
+/** The fault fixture for PostgreSQL, in a schema of its own. */
 final class Scene extends AdvisoryScene {
     final PostgresServer server;
     final PostgresStore store;
@@ -33,7 +33,7 @@ final class Scene extends AdvisoryScene {
         return server.port();
     }
 
-    /** A schema for what must not meet the rest. */
+    /** Creates a second schema, for locks that must be independent of the others. */
     String schema() {
         String schema = store.schema + "x";
         server.sql("CREATE SCHEMA IF NOT EXISTS " + schema);
@@ -74,7 +74,7 @@ final class Scene extends AdvisoryScene {
                 + (granted ? "" : "NOT ") + "l.granted AND a.application_name = '" + client + "'";
     }
 
-    /** How many advisory locks there are on the server, whoever has them. */
+    /** Counts the advisory locks that all sessions of the server hold. */
     int advisoryLocks() {
         return Integer.parseInt(server.text("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND granted"));
     }
@@ -84,7 +84,7 @@ final class Scene extends AdvisoryScene {
         server.sql("SELECT pg_terminate_backend(pid) FROM (" + sessionsQuery(client, true) + ") s");
     }
 
-    /** The server then ends all sessions, and forgets what is not on the disk; when it was started is as before. */
+    /** The server then ends all sessions and loses unflushed commits, but keeps its start time. */
     @Override
     void killProcess(String client) {
         List<Integer> sessions = sessions(client, true);
@@ -121,7 +121,7 @@ final class Scene extends AdvisoryScene {
     @Override
     void sound() {
         super.sound();
-        // The server warns who unlocks what he does not have.
+        // The server logs a warning when a session unlocks a key that it does not hold.
         if (server.log().contains("you don't own a lock")) {
             throw new AssertionError("unlocked twice: " + server.log());
         }

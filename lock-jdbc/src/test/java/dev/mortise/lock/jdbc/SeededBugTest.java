@@ -7,12 +7,12 @@ import dev.mortise.lock.Slow;
 import dev.mortise.lock.tck.LockTck;
 import org.junit.jupiter.api.Test;
 
-/** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
+/** Checks that the kit finds a bug that is seeded into the protocol; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
 class SeededBugTest {
     private static final String OWNER = "l.owner = q.owner AND";
 
-    /** The row of whoever came after it, too. */
+    /** The seeded release ignores the owner, so it also frees a successor's row. */
     @Test
     void anAdvisoryReleaseThatClearsTheSuccessorsRow() throws Exception {
         Seeds.assertFound(() -> LockTck.broken(

@@ -38,8 +38,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Another transaction locks rows or the table, or an administrator ends sessions. Every call of the strategy {@code table}
- * must end within its limit, with a true outcome.
+ * Another transaction locks rows or the table, or an administrator ends sessions. Every call of strategy {@code table}
+ * must end within its timeout, and report the right outcome.
  */
 abstract class ServerBusySuite<S extends ServerStore> {
     /** The call timeout of a client whose calls are expected to time out. */

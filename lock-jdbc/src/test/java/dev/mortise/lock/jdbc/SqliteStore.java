@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.UnaryOperator;
 
-/** A file in a folder of its own. */
+/** A test's own SQLite file. */
 final class SqliteStore extends TestStore {
     final Path file;
 
@@ -50,7 +50,7 @@ final class SqliteStore extends TestStore {
         return "BEGIN IMMEDIATE";
     }
 
-    /** With a write-ahead log, whoever only reads waits for nobody. */
+    /** With a write-ahead log, reads never wait. */
     @Override
     boolean ignoresStandstill(String sql) {
         return sql.startsWith("SELECT");

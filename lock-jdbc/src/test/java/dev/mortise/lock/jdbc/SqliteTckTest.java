@@ -6,7 +6,7 @@ import java.nio.file.Path;
 import java.sql.SQLException;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Locks in a table of SQLite keep all rules of {@code docs/spec.md}. */
+/** Runs the kit on SQLite. */
 class SqliteTckTest extends StoreTck {
     @TempDir
     static Path folder;

@@ -36,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What each operation costs, counted where the statements go into the driver; and how SQLite runs them. */
+/** Counts each operation's statements at the SQLite driver, and checks how SQLite runs them. */
 class StatementsTest {
     private final List<String> sent = new ArrayList<>();
     private SqliteStore store;
@@ -54,7 +54,10 @@ class StatementsTest {
         store.close();
     }
 
-    /** Acquire costs one statement for a name that is new, free, ended or the owner's own; so does release. */
+    /**
+     * An acquire costs one statement for a name that is new, free, expired or already the owner's. Release, adopt and
+     * lookup also cost one.
+     */
     @Test
     void uncontended() throws Exception {
         Claim claim = claim("n");
@@ -75,7 +78,7 @@ class StatementsTest {
         assertThat(sent).hasSize(7);
     }
 
-    /** A thousand renewals are one statement; so few kinds of statement are prepared that they can all be kept. */
+    /** A thousand renewals cost one statement. All batch sizes share a few prepared statements. */
     @Test
     @RealTime
     void renewals() {
@@ -96,7 +99,7 @@ class StatementsTest {
         assertThat(sent).isEmpty();
     }
 
-    /** Who polls a held lock reads, and writes nothing: no statement but SELECT, no byte in the log, no new version. */
+    /** Polling a held lock runs only SELECT, and changes neither the log nor the data version. */
     @Test
     void losersDoNotWrite() throws Exception {
         LockBackend holder = store.client();
@@ -124,7 +127,7 @@ class StatementsTest {
         }
     }
 
-    /** Once the lock is free the poller gets it with the same call, and forgets that it was held. */
+    /** A poll that finds the lock free acquires it in the same call, and the client forgets that it was held. */
     @Test
     void pollerWins() {
         Claim first = claim("n");
@@ -142,7 +145,7 @@ class StatementsTest {
         assertThat(sent).hasSize(1);
     }
 
-    /** What is remembered of names does not grow with them (XB-01, XB-09). */
+    /** The client remembers only a bounded number of names. */
     @Test
     @RealTime
     void nothingGrowsPerName() throws Exception {
@@ -152,7 +155,7 @@ class StatementsTest {
             assertThat(acquire(client, claim("n" + i))).isEmpty();
         }
         assertThat(((TableBackend) client).remembered()).isEqualTo(1024);
-        // The one seen last is known, the one forgotten costs the statement that loses without writing.
+        // The most recent name is remembered. A forgotten one costs an extra statement, which writes nothing.
         sent.clear();
         acquire(client, claim("n1199"));
         assertThat(sent).hasSize(1);
@@ -192,9 +195,8 @@ class StatementsTest {
     }
 
     /**
-     * SQLite reads the clock after it has the write lock, not before it waits for it. Else a claim would be judged, and
-     * its end be counted, by a moment before the claim of the one waited for. (We let SQLite not wait at all; this is
-     * about statements that do.)
+     * SQLite reads the clock after it has the write lock. Otherwise a statement would test and set the expiry by a time
+     * before the write that it waited for. Mortise disables SQLite's own waiting, so this test enables it.
      */
     @Test
     void theClockIsReadUnderTheWriteLock() throws Exception {
@@ -204,7 +206,7 @@ class StatementsTest {
                 Statement lock = writer.createStatement();
                 Statement wait = waiter.createStatement()) {
             wait.execute("PRAGMA busy_timeout = 20000");
-            // Prepared before, as our statements are.
+            // Prepare the statement beforehand, as the backend does.
             PreparedStatement acquire = waiter.prepareStatement(
                     new SqliteDialect(store.uri()).statements().texts().acquire());
             acquire.setString(1, "n");

@@ -76,7 +76,7 @@ class TableBackendTest {
 
     // ---- acquire
 
-    /** A refusal names a pause, and what is left of the holder's lease, not of the loser's own. */
+    /** A refusal returns a retry delay and the holder's remaining lease, not the contender's. */
     @Test
     void refusalTellsTheHoldersRest() {
         Stopwatch watch = Stopwatch.start();
@@ -86,7 +86,7 @@ class TableBackendTest {
         TestStore.assertRestOfLease(attempt.rest().orElseThrow(), watch);
     }
 
-    /** A contender with a short lease does not steal from a holder with a long one (RT-15). */
+    /** A contender's short lease does not shorten the holder's long one. */
     @Test
     void expiryIsTheHolders() {
         granted(a, claim(NAME, Duration.ofSeconds(30)));
@@ -121,7 +121,7 @@ class TableBackendTest {
                 .isLessThan(ticker.get());
     }
 
-    /** The claim lives for its whole lease from since, to the millisecond, and then ends. Rule 3.1 bounds when. */
+    /** A claim lasts for its whole lease, counted from since, and then expires. Rule 3.1 sets the upper bound. */
     @ParameterizedTest
     @ValueSource(longs = {100, 101, 250, 999})
     @Slow("rules 3.1 and 3.2")
@@ -158,7 +158,7 @@ class TableBackendTest {
         TestStore.assertRestOfLease(a.holder(NAME).orElseThrow().rest(), watch);
     }
 
-    /** Sent again with another lease: that one counts from then on. */
+    /** An acquire that is repeated with another lease length switches to that length. */
     @Test
     void sentAgainTakesTheNewLease() {
         Claim claim = claim(NAME);
@@ -179,7 +179,7 @@ class TableBackendTest {
         assertThat(a.renew(List.of(second)).live()).hasSize(1);
     }
 
-    /** The answer got lost on the way: asked again, the store gives the same grant, also to one who polled before. */
+    /** After a lost response, a retry returns the same grant, even if the client had been polling the name. */
     @Test
     void lostReplyIsAskedForAgain() throws SQLException {
         List<String> script = new ArrayList<>();
@@ -198,7 +198,7 @@ class TableBackendTest {
         assertThat(c.release(claim)).isTrue();
     }
 
-    /** The reply of a release got lost: asked again, it says that it ended nothing; the lock is free. */
+    /** After a release's response is lost, a retry returns false, and the lock is free. */
     @Test
     void lostReplyOfRelease() {
         List<String> script = new ArrayList<>();
@@ -211,12 +211,12 @@ class TableBackendTest {
         granted(b, claim(NAME));
     }
 
-    /** Runs the statement, and then says that the disk failed, once for each word in the script. */
+    /** Runs each statement, and then reports a disk error once for each word of the script that it contains. */
     private static Connection losing(Connection connection, List<String> script) {
         return TestStore.losing(connection, sql -> script.removeIf(sql::contains));
     }
 
-    /** A short lease is raised to the shortest, a fraction of a millisecond rounded up. */
+    /** A lease is raised to the minimum, and rounded up to whole milliseconds. */
     @Test
     void leasesAreRoundedUp() {
         assertThat(granted(a, claim("x", Duration.ofMillis(1))).lease()).isEqualTo(Duration.ofMillis(100));
@@ -261,12 +261,12 @@ class TableBackendTest {
         assertThat(a.adopt(second, claim(NAME)).orElseThrow().token()).isEqualTo(ahead + 2);
     }
 
-    /** Tokens grow beyond those of a row that is gone, or was brought back from a backup. */
+    /** Tokens still grow after the row is deleted, or restored from a backup. */
     @Test
     void tokensGrowAfterTheRowIsLost() throws SQLException {
         Grant first = granted(a, claim(NAME));
         store.change("DELETE FROM mortise_lock");
-        // The clock has milliseconds; a row lost and made anew within one is the stated limit.
+        // The clock has millisecond resolution, so a row that is recreated within one could repeat a token.
         await().until(() -> store.number("SELECT " + store.now()) > first.token() / 1000);
         Grant second = granted(a, claim(NAME));
         assertThat(second.token()).isGreaterThan(first.token());
@@ -287,7 +287,10 @@ class TableBackendTest {
 
     // ---- renew
 
-    /** Released, taken over by another, never there, foreign owner, wrong token: ended, and the holder is untouched. */
+    /**
+     * Grants that were released, never existed, or have a wrong owner or token are reported as ended. The holder's
+     * grant is renewed.
+     */
     @Test
     void strangersAreEnded() {
         Grant released = granted(a, claim("released"));
@@ -303,7 +306,7 @@ class TableBackendTest {
                 .satisfies(live -> assertThat(live.claim()).isEqualTo(holder.claim()));
     }
 
-    /** Of many grants each gets its own answer; every size of a batch, also beyond the largest. */
+    /** Each grant gets its own result at every batch size, including more than fit in one statement. */
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 5, 127, 129, 1000, 1024, 1025, 2500})
     void renewsMany(int n) throws SQLException {
@@ -336,7 +339,7 @@ class TableBackendTest {
 
     // ---- release
 
-    /** Nobody else's claim is ended, however late a release comes. */
+    /** A release never ends another owner's claim, however late it is. */
     @Test
     void releaseTouchesNoOther() throws SQLException {
         Grant old = granted(a, claim(NAME));
@@ -348,7 +351,7 @@ class TableBackendTest {
         assertThat(b.renew(List.of(now)).live()).hasSize(1);
     }
 
-    /** A released claim stays released when the clock is set back behind its end. */
+    /** A released claim stays released when the clock is set back to before its expiry. */
     @Test
     void releasedIsNotBroughtBackByTheClock() throws SQLException {
         Grant grant = granted(a, claim(NAME));
@@ -361,7 +364,7 @@ class TableBackendTest {
 
     // ---- adopt
 
-    /** The heir takes the place of a live grant with a larger token; the former owner has no hand in it any more. */
+    /** The heir replaces a live grant and gets a larger token. The former owner can neither renew nor release. */
     @Test
     void adopts() {
         Grant held = granted(a, claim(NAME));
@@ -375,7 +378,10 @@ class TableBackendTest {
         assertThat(b.renew(List.of(taken)).live()).hasSize(1);
     }
 
-    /** Nothing to adopt: ended, released, a wrong token, another owner; nor does an heir come back after his end. */
+    /**
+     * Adopting fails for an expired or released grant, a wrong token or another owner. An expired heir cannot adopt
+     * again.
+     */
     @Test
     void adoptsOnlyTheLive() throws SQLException {
         Grant held = granted(a, claim(NAME));
@@ -412,7 +418,7 @@ class TableBackendTest {
 
     // ---- names
 
-    /** Every odd name is a lock of its own, and comes back as it went in. */
+    /** Each unusual name is a separate lock, and is returned unchanged. */
     @Test
     void oddNamesAreApart() throws SQLException {
         List<String> names = List.of(
@@ -485,7 +491,10 @@ class TableBackendTest {
 
     // ---- format
 
-    /** A row of another format or an unknown strategy is refused by acquire, holder and adopt, with both named; it is not touched. */
+    /**
+     * Acquire, holder and adopt refuse a row of another format or an unknown strategy, and name both versions. The row
+     * is not changed.
+     */
     @Test
     void otherFormatsAreRefused() throws SQLException {
         Grant held = granted(a, claim(NAME));
@@ -516,7 +525,7 @@ class TableBackendTest {
 
     // ---- life cycle
 
-    /** Claims outlive their client; close is idempotent and releases nothing; a closed client says so. */
+    /** Claims outlive their client. Closing is idempotent and releases nothing, and later calls fail. */
     @Test
     void claimsOutliveTheClient() {
         Grant grant = granted(a, claim(NAME));
@@ -533,7 +542,7 @@ class TableBackendTest {
                         e -> assertThat(e.mayHaveTakenEffect()).isFalse());
     }
 
-    /** An interrupt does not fail, shorten or lose what is not a wait: renew, release, adopt, holder. */
+    /** Renew, release, adopt and holder ignore an interrupt and leave it set. Only acquire throws. */
     @Test
     void interruptedThreadsStillRenewAndRelease() {
         Grant grant = granted(a, claim(NAME));

@@ -18,11 +18,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
-/** What befalls the table of a database, its server, if it has one, and the way there. */
+/** Injects faults into a database's table and, if it has a server, into that server and its network. */
 final class TableFaults {
     private static final Duration STEP = Duration.ofHours(1);
 
-    /** So long grants go on that an old copy lacks. */
+    /** How many milliseconds of grants a restored copy lacks. */
     private static final long LACKING = 200;
 
     private final TestStore table;
@@ -50,7 +50,7 @@ final class TableFaults {
         return all;
     }
 
-    /** A kill under load was seen to leave a file that H2 itself cannot read any more. */
+    /** Whether a kill can corrupt the database. Under load, it can leave a file that H2 cannot read. */
     private boolean corrupts() {
         return server.map(H2Server.class::isInstance).orElse(false);
     }
@@ -95,7 +95,7 @@ final class TableFaults {
         };
     }
 
-    /** What a server finds when it comes back, before anybody is let in; in a file at once. */
+    /** Replaces the table's rows: in a server during a restart, before clients can connect, and in a file at once. */
     private AutoCloseable replace(List<Object[]> rows) throws SQLException {
         if (server.isEmpty()) {
             put(rows);
@@ -110,7 +110,7 @@ final class TableFaults {
         };
     }
 
-    /** As real as it can be done: without a compiler, rows become as much older as the clock would have gone on. */
+    /** Steps the server's clock. Without a clock shim, it shifts the rows' expiry instead. */
     private AutoCloseable step(Duration ahead) throws SQLException {
         if (clock.isPresent()) {
             clock.get().set(ahead);

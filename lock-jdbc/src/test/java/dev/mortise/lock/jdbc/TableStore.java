@@ -27,8 +27,8 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
 /**
- * The table of a database for the kit, with a server and a network of its own to which all may happen, and with statements
- * that take as long, lose their answers, or wait, as it says.
+ * Adapts a database to the kit, with its own server and proxy for faults. It can delay or block statements, and lose
+ * their responses.
  */
 final class TableStore implements Store, Faults {
     /** Short, because the kit's faults make calls wait for the whole timeout. */
@@ -47,22 +47,22 @@ final class TableStore implements Store, Faults {
     private volatile CountDownLatch standstill = new CountDownLatch(0);
 
     interface Start<S extends DatabaseServer> {
-        /** With these variables in its environment. */
+        /** Starts a server with these additional environment variables. */
         S server(Map<String, String> environment);
     }
 
     interface Open<S extends DatabaseServer> {
-        /** With this port by which clients reach the server. */
+        /** Returns a store whose clients connect to this port. */
         TestStore store(S server, int port);
     }
 
-    /** @param title as in the report's table */
+    /** Starts a server and a proxy for the kit. The title names the store in the report. */
     static <S extends DatabaseServer> TableStore of(String title, Start<S> start, Open<S> open)
             throws IOException, SQLException {
         return of(title, start, open, Optional.empty());
     }
 
-    /** With a mistake in what clients send. */
+    /** Starts a store whose clients' connections have a seeded bug. */
     static <S extends DatabaseServer> TableStore of(
             String title, Start<S> start, Open<S> open, UnaryOperator<Connection> mistake)
             throws IOException, SQLException {
@@ -80,7 +80,7 @@ final class TableStore implements Store, Faults {
         return new TableStore(title, table, shim, clock, Optional.of(server), Optional.of(way), mistake);
     }
 
-    /** Without a server. */
+    /** Adapts a database file that has no server. */
     static TableStore of(String title, TestStore file) throws SQLException {
         return new TableStore(
                 title, file, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
@@ -115,14 +115,14 @@ final class TableStore implements Store, Faults {
         return table.client(callTimeout, this::withFaults);
     }
 
-    /** The connection, with statements that are delayed, held up or left without a response as the kit requests. */
+    /** Wraps the connection to delay or block statements, or lose their responses, as the kit requests. */
     Connection withFaults(Connection connection) {
         return TestStore.losing(
                 TestStore.observed(mistake.map(m -> m.apply(connection)).orElse(connection), this::before),
                 sql -> changesALock(sql) && loses());
     }
 
-    /** And is none that a new session begins with, whose answer nobody would miss. */
+    /** Whether the statement writes a lock's row. Losing the response to a session's setup would test nothing. */
     private static boolean changesALock(String sql) {
         // MariaDB's named locks run statements that the session has prepared.
         return sql.contains("EXECUTE mortise_")
@@ -140,7 +140,7 @@ final class TableStore implements Store, Faults {
 
     private synchronized void stranger(String sql) throws SQLException {
         if (stranger == null || !stranger.isValid(5)) {
-            // Once in the life of a server: to connect takes as long as a short lease, on a busy machine.
+            // Connect once per server start, because on a busy machine that takes as long as a short lease.
             stranger = table.sql();
         }
         try (Statement statement = stranger.createStatement()) {
@@ -151,7 +151,8 @@ final class TableStore implements Store, Faults {
     private void before(String sql) {
         LockSupport.parkNanos(delay.toNanos());
         if (table.ignoresStandstill(sql)) {
-            // At the door, where others wait inside: what it reads must not be older than what they write.
+            // The database does not block this read, so block it here. It must not return data older than the blocked
+            // writes.
             try {
                 standstill.await();
             } catch (InterruptedException e) {
@@ -245,7 +246,7 @@ final class TableStore implements Store, Faults {
         return Optional.of(new ProtectedResource.Reference(FencedNumbers.class, table.adminUrl()));
     }
 
-    /** By which only those come that make no mistake. */
+    /** Returns no URI if a bug is seeded, because clients that connect by URI would not have it. */
     @Override
     public Optional<String> uri() {
         return mistake.isEmpty() ? Optional.of(table.arguments().get(0)) : Optional.empty();

@@ -12,25 +12,25 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * A server's data folder as it is before its first start. To make one takes seconds, so it is done once in a build, and all
- * servers begin with copies of it.
+ * A server's data folder before its first start. Creating one takes seconds, so it is done once per build, and each
+ * server gets a copy.
  */
 final class Template {
     private static final Map<String, Path> KNOWN = new HashMap<>();
 
     interface Maker {
-        /** Makes a folder {@code data} in a new one, whose path it returns. */
+        /** Creates a new folder that contains the folder {@code data}, and returns the new folder. */
         Path make() throws IOException;
     }
 
     private Template() {}
 
     /**
-     * Copies it.
+     * Copies the template to a new folder.
      *
-     * @param program of the server: one of another day makes its own
-     * @param maker called if there is none of this name yet
-     * @param to is made
+     * @param program the server's executable, whose name and modification time identify the template
+     * @param maker creates the template if it does not exist yet
+     * @param to the folder to create
      */
     static void copy(Path program, Maker maker, Path to) {
         try {
@@ -55,7 +55,8 @@ final class Template {
                     Runtime.getRuntime().addShutdownHook(new Thread(() -> ServerProcess.delete(made)));
                     return made.resolve("data");
                 }
-                // A JVM beside this one may do the same: there is a whole one or none, and the first one stays.
+                // Another JVM may be doing the same. The rename publishes only a complete template, and the first one
+                // wins.
                 Path mine = target.resolve(
                         "template-" + name + "-" + ProcessHandle.current().pid());
                 run("cp", "-a", made.resolve("data").toString(), mine.toString());

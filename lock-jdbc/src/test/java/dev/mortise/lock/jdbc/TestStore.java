@@ -38,7 +38,7 @@ import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
-/** A store of a test's own, the clients of a test, and an administrator who acts behind their backs. */
+/** A test's own store. It opens clients, and gives direct access as an administrator. */
 abstract class TestStore implements AutoCloseable {
     /** The databases that the contract is tested on. */
     enum Kind {
@@ -108,7 +108,7 @@ abstract class TestStore implements AutoCloseable {
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();
 
-    /** How often what only chance shows is tried: {@code -Dmortise.thorough=true} asks for more. */
+    /** Returns the repeat count for a probabilistic test, which {@code -Dmortise.thorough=true} raises. */
     static int times(int usual, int thorough) {
         return Boolean.getBoolean("mortise.thorough") ? thorough : usual;
     }
@@ -119,29 +119,32 @@ abstract class TestStore implements AutoCloseable {
 
     abstract StoreUri uri();
 
-    /** The store and its options for another process. */
+    /** Returns the store's URL and its options, as arguments for another process. */
     abstract List<String> arguments();
 
-    /** Of an administrator's connection, to which the tables need no schema. */
+    /** Returns an administrator's URL, under which table names need no schema. */
     abstract String adminUrl();
 
     /** The database's clock in milliseconds, as an expression. */
     abstract String now();
 
-    /** What somebody else begins that keeps every statement of the clients waiting until he ends it; empty if nothing does. */
+    /**
+     * Returns SQL that blocks the clients' statements until {@link #resume}, or an empty string if the database has
+     * none.
+     */
     abstract String standstill();
 
-    /** How he ends it. */
+    /** Returns the SQL that unblocks the clients' statements. */
     String resume() {
         return "ROLLBACK";
     }
 
-    /** Whether this statement goes on during a standstill. */
+    /** Whether this statement still runs while the others are blocked. */
     boolean ignoresStandstill(String sql) {
         return false;
     }
 
-    /** With connections that are wrapped. */
+    /** Returns a dialect whose connections are wrapped. */
     abstract Dialect dialect(Duration callTimeout, UnaryOperator<Connection> wrapping);
 
     interface Connect {
@@ -172,7 +175,7 @@ abstract class TestStore implements AutoCloseable {
         return BackendContext.of(System::nanoTime, callTimeout);
     }
 
-    /** A client as another process would have. */
+    /** Opens an independent client, like that of another process. */
     LockBackend client() {
         return client(CALL_TIMEOUT);
     }
@@ -181,7 +184,7 @@ abstract class TestStore implements AutoCloseable {
         return opened(provider().open(uri(), context(callTimeout)));
     }
 
-    /** The store's options, with these over them. */
+    /** Returns the store's options, overridden by these. */
     Map<String, String> options(Map<String, String> more) {
         Map<String, String> options = new TreeMap<>();
         for (String option : arguments().subList(1, arguments().size())) {
@@ -209,7 +212,7 @@ abstract class TestStore implements AutoCloseable {
         return TableBackend.open(dialect(context.callTimeout(), wrapping), context);
     }
 
-    /** Closed at the end of the test. */
+    /** Registers the client to be closed with this store. */
     LockBackend opened(LockBackend client) {
         open.add(client);
         return client;
@@ -239,7 +242,7 @@ abstract class TestStore implements AutoCloseable {
         return attempt(client, claim).grant();
     }
 
-    /** The grant of a claim that must get it. */
+    /** Acquires the claim, and fails the test if it is refused. */
     static Grant granted(LockBackend client, Claim claim) {
         return acquire(client, claim).orElseThrow(() -> new AssertionError("not granted: " + claim));
     }
@@ -250,14 +253,14 @@ abstract class TestStore implements AutoCloseable {
         assertThat(rest).isBetween(LEASE.minus(watch.elapsed()).minusMillis(2), LEASE.plusMillis(1));
     }
 
-    /** An administrator's connection. */
+    /** Opens an administrator's connection, which is closed with this store. */
     Connection sql() throws SQLException {
         Connection connection = admin();
         open.add(connection);
         return connection;
     }
 
-    /** An administrator's connection, for who closes it. */
+    /** Opens an administrator's connection, which the caller must close. */
     Connection admin() throws SQLException {
         return DriverManager.getConnection(adminUrl());
     }
@@ -292,7 +295,7 @@ abstract class TestStore implements AutoCloseable {
         void executes(String sql) throws SQLException;
     }
 
-    /** A connection that tells of every prepared statement before it runs; the observer may throw instead. */
+    /** Wraps the connection to report each prepared statement before it runs. The observer may throw to prevent it. */
     static Connection observed(Connection connection, Observer observer) {
         return wrapped(connection, sql -> {
             observer.executes(sql);
@@ -300,12 +303,12 @@ abstract class TestStore implements AutoCloseable {
         });
     }
 
-    /** A connection that runs a statement, commits it, and then fails instead of answering, where {@code loses} says. */
+    /** Wraps the connection so that each statement that matches {@code loses} runs and commits, and then throws. */
     static Connection losing(Connection connection, Predicate<String> loses) {
         return wrapped(connection, loses::test);
     }
 
-    /** A connection that prepares other statements than it is asked for. */
+    /** Wraps the connection to rewrite the SQL of prepared statements. */
     static Connection rewriting(Connection connection, UnaryOperator<String> rewritten) {
         return proxy(Connection.class, (method, arguments) -> {
             if (method.getName().equals("prepareStatement")) {
@@ -335,13 +338,13 @@ abstract class TestStore implements AutoCloseable {
                     answer = statement.getResultSet();
                 }
                 if (lost && !(answer instanceof ResultSet)) {
-                    // All of it was read.
+                    // There are no rows left to read, so the statement has committed.
                     throw new SQLException("disk I/O error, says the test", null, 10);
                 }
                 if (lost) {
                     try (ResultSet rows = (ResultSet) answer) {
                         while (rows.next()) {
-                            // To the end, where it commits.
+                            // Read to the end, where the statement commits.
                         }
                     }
                     throw new SQLException("disk I/O error, says the test", null, 10);

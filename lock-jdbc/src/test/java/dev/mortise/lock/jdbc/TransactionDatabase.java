@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.h2.tools.Server;
 
-/** A database in which applications have transactions, with the table of {@link JdbcTransactionLock} where it needs one. */
+/** A database for tests of {@link JdbcTransactionLock}, with the lock's table where one is needed. */
 abstract class TransactionDatabase implements AutoCloseable {
     private static final AtomicInteger NUMBERS = new AtomicInteger();
 
@@ -61,24 +61,24 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
     }
 
-    /** With user and password. */
+    /** Returns the URL, including the login. */
     abstract String url();
 
-    /** How many wait for somebody else's lock, as the server says. */
+    /** Returns how many transactions the server reports as waiting for a lock. */
     abstract int waiters() throws SQLException;
 
-    /** Limits that are shorter than the waits of the tests, as they stand behind SET. */
+    /** Returns arguments of SET for timeouts that are shorter than the tests' waits. */
     abstract List<String> settings();
 
-    /** What says how these are now. */
+    /** Returns the queries that read those timeouts. */
     abstract List<String> questions();
 
-    /** As an administrator does, or a network that breaks. */
+    /** Ends the connection's session from outside, as an administrator or a network failure would. */
     abstract void kill(Connection connection) throws SQLException;
 
     abstract String ddl();
 
-    /** A table that nobody changes. */
+    /** Returns the name of a table that no test changes. */
     abstract String another();
 
     Connection connect() throws SQLException {
@@ -123,7 +123,7 @@ abstract class TransactionDatabase implements AutoCloseable {
     @Override
     public void close() throws Exception {}
 
-    /** A database of its own: advisory locks are for all of one. */
+    /** Uses a separate database, because advisory locks are database-wide. */
     private static final class Postgres extends TransactionDatabase {
         private final PostgresServer server = PostgresServer.shared();
         private final String name = "d" + NUMBERS.incrementAndGet();
@@ -177,7 +177,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
     }
 
-    /** A database of its own. */
+    /** Uses a separate database in a MariaDB or MySQL server. */
     private static final class MariaDb extends TransactionDatabase {
         private final MariaDbServer server;
         private final String name = "t" + NUMBERS.incrementAndGet();
@@ -239,7 +239,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
     }
 
-    /** In the memory of a server in this process, for clients of any. */
+    /** Uses an in-memory database behind a server in this process, which child processes can also reach. */
     private static final class H2 extends TransactionDatabase {
         private static final Server SERVER = start();
 
@@ -274,7 +274,7 @@ abstract class TransactionDatabase implements AutoCloseable {
 
         @Override
         int waiters() throws SQLException {
-            // Who waits asks again and again: seen in three looks.
+            // Waiters poll on H2, so report one if the statement count has grown three times in a row.
             int now = number("SELECT coalesce(sum(EXECUTION_COUNT), 0) FROM INFORMATION_SCHEMA.QUERY_STATISTICS"
                     + " WHERE SQL_STATEMENT LIKE '% mortise_transaction_lock %'");
             growing = now > asked ? growing + 1 : 0;

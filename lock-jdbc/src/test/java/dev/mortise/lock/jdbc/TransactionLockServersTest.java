@@ -18,7 +18,7 @@ import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** The lock in the caller's transaction, where one kind of server or of driver's setting is peculiar. */
+/** Tests the transaction lock with particular servers and driver settings. */
 class TransactionLockServersTest {
     private static final Duration ONCE = Duration.ZERO;
 
@@ -36,14 +36,16 @@ class TransactionLockServersTest {
         }
     }
 
-    /** The key is a format: two versions of this library must mean the same lock (PG-10, PG-14). */
+    /** The key's derivation must never change, or two versions would not exclude each other. */
     @Test
     void keyIsFrozen() {
         assertThat(JdbcTransactionLock.key("invoice-42")).isEqualTo(4538264439171872509L);
         assertThat(JdbcTransactionLock.key("\u00fc")).isNotEqualTo(JdbcTransactionLock.key("u\u0308"));
     }
 
-    /** A lock of a session under the same bits is another one, and a lease under the same name as well (PG-10). */
+    /**
+     * Neither a session-level advisory lock with the same bits nor a lease with the same name conflicts with the lock.
+     */
     @Test
     void keySpacesAreApart() throws Exception {
         try (PostgresStore store = new PostgresStore();
@@ -55,14 +57,14 @@ class TransactionLockServersTest {
             Grant grant = granted(locks, claim("apart"));
             assertThat(lock.tryAcquire(c, "apart", ONCE)).isTrue();
             assertThat(lock.tryAcquire(other, "apart", ONCE)).isFalse();
-            // Nor is a lease in the way of, or held up by, the transaction.
+            // The transaction does not block the lease either.
             assertThat(locks.renew(List.of(grant)).live()).hasSize(1);
             assertThat(locks.release(grant.claim())).isTrue();
             c.rollback();
         }
     }
 
-    /** Drivers that set a savepoint of their own before each statement do not undo ours. */
+    /** A driver's automatic savepoints do not undo the lock's savepoint. */
     @Test
     void driversSavepoints() throws Exception {
         try (PostgresStore store = new PostgresStore();
@@ -82,7 +84,10 @@ class TransactionLockServersTest {
         }
     }
 
-    /** A role without any right has it: a migration may come before all tables. On a replica it would exclude nobody. */
+    /**
+     * A role without privileges can lock, as a first migration needs. A replica is refused, because its locks are
+     * local.
+     */
     @Test
     @RealTime
     void rightsAndReplicas() throws Exception {
@@ -103,8 +108,8 @@ class TransactionLockServersTest {
     }
 
     /**
-     * MariaDB: the least rights suffice; a read-only server says no; and where a timeout undoes the whole transaction, the
-     * lock must come first.
+     * On MariaDB the minimum privileges suffice, and a read-only server fails. If a timeout rolls back the whole
+     * transaction, the lock must come first.
      */
     @Test
     @RealTime

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Two applications in one JVM, each with its own driver, as in a servlet container. */
 class TwoCopiesTest {
 
-    /** Opens with everything loaded anew. */
+    /** Opens the file with the classes of another loader. */
     private static AutoCloseable openIn(ClassLoader loader, Path file) throws Exception {
         Class<?> uri = loader.loadClass("dev.mortise.lock.spi.StoreUri");
         Class<?> context = loader.loadClass("dev.mortise.lock.spi.BackendContext");
@@ -49,7 +49,9 @@ class TwoCopiesTest {
         return new URLClassLoader(urls, ClassLoader.getPlatformClassLoader());
     }
 
-    /** The second is refused, and does not disturb the first; when the first has closed, the second may. */
+    /**
+     * A second copy of SQLite is refused without disturbing the first. It can open the file after the first has closed.
+     */
     @Test
     void areRefused(@TempDir Path folder) throws Exception {
         try (SqliteStore store = new SqliteStore(folder);

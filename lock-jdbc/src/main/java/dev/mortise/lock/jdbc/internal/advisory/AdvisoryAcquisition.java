@@ -32,8 +32,8 @@ final class AdvisoryAcquisition {
     private static final Duration PAUSE = Duration.ofMillis(5);
 
     /**
-     * A wait is cut into slices, between which the waiter reads the row. A wait holds a snapshot, its connection may be
-     * dead, and the key may have gone to a waiter that is cut off.
+     * The length of one wait in the server's queue, after which the waiter reads the row. A long wait would hold a
+     * snapshot, and would notice neither a dead connection nor a key that went to a disconnected waiter.
      */
     private static final long SLICE = TimeUnit.SECONDS.toNanos(1);
 
@@ -60,7 +60,7 @@ final class AdvisoryAcquisition {
 
     private final Deadline end;
 
-    /** Whether it waited in the queue for a lock that was free. */
+    /** Whether the last wait in the queue timed out although the row was free. */
     private boolean waitedInVain;
 
     AdvisoryAcquisition(
@@ -105,7 +105,7 @@ final class AdvisoryAcquisition {
                         dialect.store(), operation, "timed out waiting for another call on this claim", "retry", true);
             }
             try {
-                // It may have been taken out while we waited for the turn.
+                // Another call may have removed the state while this one waited for the claim's mutex.
                 if (claims.get(claim) == state) {
                     return run(state);
                 }
@@ -181,7 +181,7 @@ final class AdvisoryAcquisition {
     private @Nullable Attempt attempt(ClaimState state, AdvisorySession session)
             throws SQLException, InterruptedException {
         sessions.limit(session, end);
-        // Before the send: the lease counts from the request that started it.
+        // Read the ticker before sending, because the lease counts from the request.
         long since = context.nanoTime();
         TakeResult taken = dialect.take(session.db(), key, name, claim.owner(), lease);
         if (taken.token() != null) {
@@ -284,7 +284,7 @@ final class AdvisoryAcquisition {
         }
     }
 
-    /** True if the session has the key now. */
+    /** Waits in the server's queue on another thread, and returns whether the session now has the key. */
     private boolean await(AdvisorySession session, long nanos) throws SQLException, InterruptedException {
         session.db().session.limit(nanos + sessions.callNanos());
         CompletableFuture<Boolean> hasKey = new CompletableFuture<>();

@@ -57,7 +57,7 @@ public final class AdvisoryBackend implements LockBackend, ServerVersions {
         claims.dropExpired();
     }
 
-    /** Connects at once, so that what is wrong with the database is found out here. */
+    /** Connects at once, so that a misconfigured database fails here. */
     public static AdvisoryBackend open(AdvisoryDialect dialect, BackendContext context, int limit) {
         AdvisoryBackend backend = new AdvisoryBackend(dialect, context, limit);
         backend.rows.connect();
@@ -94,7 +94,7 @@ public final class AdvisoryBackend implements LockBackend, ServerVersions {
         return release.release(claim);
     }
 
-    /** The heir has the row alone. A waiter that gets the key meanwhile polls the row. */
+    /** The heir gets only the row, without the key. A waiter that gets the key meanwhile polls the row. */
     @Override
     public Optional<Grant> adopt(Grant held, Claim heir) {
         Deadline end = sessions.callEnd();

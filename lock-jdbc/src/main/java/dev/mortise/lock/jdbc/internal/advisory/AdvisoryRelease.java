@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Gives up a claim's advisory lock: with its row in a release, and without it in a hand-over. Thread-safe. */
 final class AdvisoryRelease {
-    /** How long a release waits for another call of its claim before it breaks that one's connection. */
+    /** How long a release waits for another call on its claim before it aborts that call's connection. */
     private static final long GRACE = TimeUnit.MILLISECONDS.toNanos(100);
 
     private final AdvisoryDialect dialect;
@@ -60,7 +60,7 @@ final class AdvisoryRelease {
     void leaveRow(Grant grant, Deadline end) {
         ClaimState state = claims.get(grant.claim());
         if (state == null || !takeTurn(state, end)) {
-            // Without the turn the session has been aborted, and the state is dropped when it expires.
+            // If the mutex was not acquired, the session has been aborted, and the state is dropped when it expires.
             return;
         }
         try {
@@ -134,7 +134,7 @@ final class AdvisoryRelease {
             state.setBusySession(null);
             claims.leave(claim, state);
         }
-        // Its session is closed, or was lost before.
+        // The claim has no session any more, so clear its row over another.
         boolean live = clear(claim, end);
         if (!live && effect && failure != null) {
             // The failed request may have ended the claim, so "false" could be wrong.

@@ -31,7 +31,7 @@ import java.util.stream.Collectors;
  * another, and retakes the advisory lock if it is free. Claims that are rows alone are renewed in batches.
  */
 final class AdvisoryRenewalBatch {
-    /** Renewals of one call that run at once. */
+    /** How many renewals of one call run at once. */
     private static final int MAX_PARALLEL = 16;
 
     private final AdvisoryDialect dialect;
@@ -140,7 +140,7 @@ final class AdvisoryRenewalBatch {
         return new RenewalResult(dialect.renewRow(session.db(), grant), false);
     }
 
-    /** Requires the claim's turn. Records a confirmed renewal, and throws if every attempt failed. */
+    /** Requires the claim's mutex. Records a confirmed renewal, and throws if every attempt failed. */
     RenewalResult renew(ClaimState state, Object key, Grant grant, Deadline end) {
         String operation = "renew " + StoredLayout.encode(grant.name());
         long lease = Math.max(1, grant.lease().toMillis());
@@ -167,7 +167,7 @@ final class AdvisoryRenewalBatch {
                 }
                 if (own) {
                     if (kept.lease() == 0 || !kept.hasKey()) {
-                        // The session has only one of key and row.
+                        // The session has lost the key or the row.
                         state.setSession(null);
                         sessions.discard(session);
                     }

@@ -35,15 +35,15 @@ final class AdvisorySessions implements SessionSource {
     /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
     private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
 
-    /** A session that was not used for longer is tried before it is used. */
+    /** A session that has been idle for longer is validated before use. */
     private static final long CHECK_AFTER_IDLE = TimeUnit.SECONDS.toNanos(1);
 
     private final Map<PreparedConnection, AdvisorySession> all = new ConcurrentHashMap<>();
 
-    /** Those with no key that nobody uses, the latest used first. */
+    /** The unused sessions, which hold no key, most recently used first. */
     private final Deque<AdvisorySession> idle = new ConcurrentLinkedDeque<>();
 
-    /** In the time of {@link System#nanoTime}; 0 if none is to come. */
+    /** The {@link System#nanoTime} of the next sweep, or 0 if none is scheduled. */
     private final AtomicLong nextSweep = new AtomicLong();
 
     private final ExecutorService threads = Threads.cachedPool("mortise-jdbc-session");
@@ -93,7 +93,7 @@ final class AdvisorySessions implements SessionSource {
                 continue;
             }
             try {
-                // A quarter at most: if it hangs, there must be time left for a new one.
+                // Use at most a quarter of the call timeout, to leave time for a new session if this one hangs.
                 limit(session, end.part(callNanos() / 4));
                 if (lease > 0 && session.lease() != lease) {
                     session.configure(dialect, lease);
@@ -104,7 +104,7 @@ final class AdvisorySessions implements SessionSource {
             } catch (SQLException e) {
                 System.getLogger(AdvisorySessions.class.getName()).log(System.Logger.Level.DEBUG, "idle session", e);
                 discard(session);
-                // The others were not used for even longer.
+                // The other sessions have been idle even longer.
                 discardIdle();
             }
         }
@@ -126,11 +126,11 @@ final class AdvisorySessions implements SessionSource {
         }
     }
 
-    /** How long what follows may take, and how long it may wait for a row. */
+    /** Sets the session's timeouts for the next request and for its wait for a row. */
     void limit(AdvisorySession session, Deadline end) throws SQLException {
         long left = limited(end);
         session.db().session.limit(left);
-        // Half of it, so that the database gives up, and says so, before we do.
+        // Allow half the time, so that the database reports a lock timeout before the client times out.
         session.db().lockWaitMillis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(left / 2));
     }
 
@@ -139,12 +139,12 @@ final class AdvisorySessions implements SessionSource {
     }
 
     void giveBack(ClaimState state, AdvisorySession session) {
-        // First, because another call may borrow the session at once.
+        // Clear this first, because another call may borrow the session at once.
         state.setBusySession(null);
         giveBack(session);
     }
 
-    /** A session that has no key. */
+    /** Returns a session to the pool. The session must hold no key. */
     private void giveBack(AdvisorySession session) {
         session.db().returnedAt = System.nanoTime();
         idle.push(session);
@@ -159,7 +159,7 @@ final class AdvisorySessions implements SessionSource {
     void discard(@Nullable AdvisorySession session) {
         if (session != null) {
             all.remove(session.db());
-            // Not its statements one by one: some drivers would send a cancel for one that is under way.
+            // Do not close its statements: some drivers would send a cancel request for one that is running.
             session.db().session.close();
         }
     }

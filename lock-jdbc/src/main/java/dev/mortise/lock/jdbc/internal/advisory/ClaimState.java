@@ -7,8 +7,8 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this client knows about one advisory claim. Calls for the claim take turns; every method except {@link
- * #abortCall} requires the turn.
+ * This client's state for one advisory claim. A mutex serializes the calls for the claim, and every method except
+ * {@link #abortCall} requires it.
  */
 final class ClaimState {
     private final ReentrantLock turn = new ReentrantLock(true);

@@ -11,12 +11,12 @@ public final class Claims {
     /** How many acquires may wait in the server's queue. Others poll. */
     public static final int MAX_WAITERS = 8;
 
-    /** One for each claim and each wait; the sessions of claims are no more than these. */
+    /** Each claim that holds or waits with its own session needs one permit. */
     private final Semaphore permits;
 
     private final Semaphore queue = new Semaphore(MAX_WAITERS);
 
-    /** The claims that this client has, or is about to. */
+    /** The claims that this client holds or is acquiring. */
     private final Map<Claim, ClaimState> states = new ConcurrentHashMap<>();
 
     private final AdvisorySessions sessions;
@@ -52,7 +52,7 @@ public final class Claims {
         return state.hasPermit();
     }
 
-    /** Forgets the claim and frees its session. Requires its turn. */
+    /** Forgets the claim and closes its session. Requires the claim's mutex. */
     void leave(Claim claim, ClaimState state) {
         AdvisorySession session = state.session();
         if (session != null) {

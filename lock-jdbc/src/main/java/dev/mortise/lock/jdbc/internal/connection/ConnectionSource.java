@@ -4,12 +4,12 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 
-/** Where connections come from, and what is done to them so that our statements run as they must. */
+/** Supplies connections, either from a driver or from the application's DataSource. */
 public interface ConnectionSource {
-    /** The store as people know it, without secrets. */
+    /** Returns the store's name for messages, without secrets. */
     String store();
 
-    /** Whether connections are ours, with settings of our own. */
+    /** Whether Mortise opens and configures the connections, instead of borrowing the application's. */
     boolean ownsConnections();
 
     Connection connect(long nanos) throws SQLException;
@@ -19,7 +19,7 @@ public interface ConnectionSource {
         return Duration.ZERO;
     }
 
-    /** Whether this connection is lent to nobody else, so that a transaction in it is the pool's. */
+    /** Whether this connection has no other borrower, so that a transaction open in it must be the pool's. */
     default boolean isExclusive(Connection connection) {
         return false;
     }

@@ -27,7 +27,7 @@ import java.util.concurrent.TimeUnit;
  * its own attempt all the same, because an earlier one may never end. Thread-safe.
  */
 public final class Connector {
-    /** No connection came in time. */
+    /** No connection was obtained in time. */
     public static final class Timeout extends Refusal {
         private static final long serialVersionUID = 1;
 
@@ -39,7 +39,10 @@ public final class Connector {
     /** Bounds the threads that wait for a pool without a timeout. */
     private static final int MAX_ATTEMPTS = 32;
 
-    /** A pool may be stuck validating a dropped connection, while it could give another. */
+    /**
+     * A borrow makes several attempts, because a pool may be stuck validating a dead connection while it has a good
+     * one.
+     */
     private static final int ATTEMPTS_PER_BORROW = 4;
 
     private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(250);
@@ -51,7 +54,10 @@ public final class Connector {
                 return thread;
             });
 
-    /** Longer than it takes a caller that was told of the silence to ask again; an idle connection is not trusted for longer either. */
+    /**
+     * How long a late connection is kept: enough for the caller to retry after its timeout, and no longer than an idle
+     * connection is trusted.
+     */
     public static final Duration KEEP_LATE = Duration.ofSeconds(1);
 
     private final long keepLateNanos;
@@ -60,13 +66,16 @@ public final class Connector {
     private final String advice;
     private final Semaphore attempts = new Semaphore(MAX_ATTEMPTS);
 
-    /** Those who wait, in the order of their coming. */
+    /** The waiting calls, oldest first. */
     private final Deque<CompletableFuture<Connection>> callers = new ArrayDeque<>();
 
-    /** Connections for which nobody waited. */
+    /** Connections that arrived when no call was waiting. */
     private final Deque<Connection> late = new ArrayDeque<>();
 
-    /** For a driver. A connection that came too late waits for a call for {@code keepLateNanos}, and is then closed. */
+    /**
+     * Creates a connector for a driver. A late connection is kept for {@code keepLateNanos}, and closed if no call
+     * takes it.
+     */
     public Connector(Duration keepLateNanos) {
         this(
                 keepLateNanos,
@@ -82,7 +91,7 @@ public final class Connector {
         this.advice = advice;
     }
 
-    /** For a pool. The arguments describe a timeout. */
+    /** Creates a connector for a pool. The arguments are the texts of its timeout error. */
     static Connector forPool(String timeoutMessage, String advice) {
         return new Connector(Duration.ZERO, ATTEMPTS_PER_BORROW, timeoutMessage, advice);
     }
@@ -153,18 +162,21 @@ public final class Connector {
                 }
             });
         } catch (OutOfMemoryError e) {
-            // No more threads. Not thrown from here: the caller may have been given another one's connection by now.
+            // No thread could be started. Do not rethrow: the caller may already have another attempt's connection.
             attempts.release();
             caller.completeExceptionally(e);
         }
     }
 
-    /** Ends the calls that wait now. */
+    /** Fails all calls that are waiting. */
     synchronized void failWaiting(Exception failure) {
         callers.forEach(caller -> caller.completeExceptionally(failure));
     }
 
-    /** To who began it; if he has gone, to whoever has waited longest, or to who comes soon. */
+    /**
+     * Gives the connection to the call that requested it, else to the oldest waiting call, else keeps it briefly for
+     * the next.
+     */
     private void give(Connection connection, CompletableFuture<Connection> own)
             throws SQLException, InterruptedException {
         synchronized (this) {

@@ -17,7 +17,10 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** Reads the driver's options behind the ? of a URL. Errors show no value, because a driver's own would show the URL. */
+/**
+ * Parses the driver's options in a URL's query string. Errors here show no value, whereas the driver's own would show
+ * the URL.
+ */
 public final class DriverOptions {
     /** A misspelling of one of these would silently select another table or strategy. */
     private static final List<String> MORTISE_OPTIONS = Stream.concat(
@@ -76,7 +79,8 @@ public final class DriverOptions {
 
     private static void admitUnknown(String name, String shown, String[] option) {
         String unknown = shown + " in the JDBC URL is not known to the driver";
-        // It may be the rest of a login, and the driver would then show another part of the password as the host.
+        // The option may be the end of a password before the host. The driver would show another part of that password
+        // as the host.
         if (String.join("=", option).contains("@")) {
             throw new IllegalArgumentException(
                     unknown + ", and has an @; write it %40, or give a login in the options user and password");
@@ -93,7 +97,7 @@ public final class DriverOptions {
         System.getLogger(DriverOptions.class.getName()).log(System.Logger.Level.WARNING, unknown + "; it is passed on");
     }
 
-    /** By the name in lower case. */
+    /** Returns the names of the driver's options, keyed by their lower-case form. */
     private static Map<String, String> known(Driver driver, String url) throws SQLException {
         Map<String, String> known = new TreeMap<>();
         for (DriverPropertyInfo info : driver.getPropertyInfo(url, new Properties())) {
@@ -102,7 +106,7 @@ public final class DriverOptions {
         return known;
     }
 
-    /** Each is a name, and a value if it has one. */
+    /** Splits the query into arrays of a name and, if present, a value. */
     private static List<String[]> split(String query) {
         List<String[]> options = new ArrayList<>();
         for (String option : query.split("&", -1)) {
@@ -124,7 +128,7 @@ public final class DriverOptions {
         try {
             return URLDecoder.decode(value, StandardCharsets.UTF_8);
         } catch (IllegalArgumentException e) {
-            // Without the cause, which quotes the value.
+            // Omit the cause, which quotes the value.
             throw new IllegalArgumentException("in " + shown + " of the JDBC URL, % must be written %25");
         }
     }

@@ -13,7 +13,7 @@ import java.util.ServiceLoader;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Finds JDBC drivers, and reaches their own connections. */
+/** Finds JDBC drivers, and unwraps their connections. */
 public final class Drivers {
     public static final String POSTGRES = "org.postgresql.PGConnection";
     private static final String MARIADB = "org.mariadb.jdbc.Connection";
@@ -23,8 +23,8 @@ public final class Drivers {
     private Drivers() {}
 
     /**
-     * The driver of this database. Not by DriverManager, which finds drivers of the class path only, not those of a
-     * plug-in or a web application; and by the names of the classes first, so that no other driver is initialized.
+     * Finds the driver for a URL. DriverManager is not used, because it misses the drivers of a plug-in or a web
+     * application. Class names are compared first, so that no other driver is initialized.
      */
     public static Driver find(String classes, String url, String database, String artifact) throws Refusal {
         Iterator<ServiceLoader.Provider<Driver>> drivers =
@@ -45,7 +45,7 @@ public final class Drivers {
                     return driver;
                 }
             } catch (SQLException | LinkageError | ServiceConfigurationError e) {
-                // Another one than ours, as a rule.
+                // The broken driver is usually another database's, so keep searching.
                 broken = e;
             }
         }
@@ -56,14 +56,17 @@ public final class Drivers {
                 broken);
     }
 
-    /** The server's product. MariaDB and MySQL work with each other's drivers, so the driver's own answer is not enough. */
+    /**
+     * Returns the server's product. MariaDB and MySQL work with each other's drivers, so the driver's metadata is not
+     * enough.
+     */
     public static String product(Connection connection) throws SQLException {
         DatabaseMetaData database = connection.getMetaData();
         String product = database.getDatabaseProductName();
         if (!product.equals("MySQL")) {
             return product;
         }
-        // A proxy announces a version of its own.
+        // Query the server, because a proxy announces its own version.
         try (Statement statement = connection.createStatement();
                 ResultSet row = statement.executeQuery("SELECT @@version")) {
             return row.next() && row.getString(1).contains("MariaDB") ? "MariaDB" : product;
@@ -86,7 +89,7 @@ public final class Drivers {
         return (Long) (id != null ? id : call(connection, MYSQL, "getId"));
     }
 
-    /** Drivers and pools are known only at run time, so their types are named. */
+    /** Takes the type by name, because drivers and pools are known only at run time. */
     private static @Nullable Object unwrap(Connection connection, String type) {
         try {
             return connection.unwrap(load(type));

@@ -32,10 +32,10 @@ public final class PooledSessions implements SessionSource {
     private final Connector borrower = Connector.forPool(
             "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
 
-    /** Released by every borrower, so that connections are only attempted for callers. */
+    /** Each borrower releases a permit, so that a failed connect is retried only when a caller needs it. */
     private final Semaphore demand = new Semaphore(0);
 
-    /** Shared with HikariCP. */
+    /** The timer for loans, which HikariCP also uses. */
     private final ScheduledThreadPoolExecutor timer =
             new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-jdbc-pool"));
 
@@ -59,7 +59,7 @@ public final class PooledSessions implements SessionSource {
         if (known == null) {
             first.set(factory.open(false, nanos).connection());
             pool = new HikariDataSource(config());
-            // Loading the pool's classes is not the server's delay.
+            // Allow extra time, because loading HikariCP's classes must not count as a server timeout.
             return borrow(Math.max(nanos, TimeUnit.SECONDS.toNanos(3)));
         }
         PreparedConnection recent = loans.take();
@@ -83,7 +83,8 @@ public final class PooledSessions implements SessionSource {
         long millis = Math.min(callTimeout.toMillis(), LONGEST_IDLE.toMillis());
         HikariConfig config = new HikariConfig();
         config.setDataSource(new PoolDataSource());
-        // Not used to connect. It makes HikariCP apply network timeouts synchronously, which Connector/J needs.
+        // This URL is never used to connect. It makes HikariCP apply network timeouts synchronously, which Connector/J
+        // needs.
         config.setJdbcUrl("jdbc:mysql:");
         config.setPoolName("mortise-jdbc-pool");
         config.setThreadFactory(Threads.factory("mortise-jdbc-pool"));
@@ -93,7 +94,7 @@ public final class PooledSessions implements SessionSource {
         config.setIdleTimeout(LONGEST_IDLE.toMillis());
         config.setInitializationFailTimeout(-1);
         config.setConnectionTimeout(Math.max(callTimeout.toMillis(), TimeUnit.SECONDS.toMillis(3)) + SHORTEST_MILLIS);
-        // A call has time to find that every connection is dead.
+        // One call must have time to validate every connection, even if all are dead.
         config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (factory.sessions() + 2)));
         return config;
     }
@@ -133,7 +134,8 @@ public final class PooledSessions implements SessionSource {
     @Override
     public void giveBack(PreparedConnection db, boolean healthy) {
         if (!healthy) {
-            // This closes it. Returning it as well would make HikariCP reset a connection that it no longer has.
+            // Eviction closes the connection. Returning it as well would make HikariCP reset a connection that it no
+            // longer has.
             Objects.requireNonNull(pool).evictConnection(db.session.connection());
         } else if (!loans.keep(db)) {
             db.close();
@@ -156,7 +158,10 @@ public final class PooledSessions implements SessionSource {
         borrower.failWaiting(new SQLException("the pool is closed"));
     }
 
-    /** HikariCP aborts the connections in use. It can wait many seconds for a silent server, so this waits only briefly. */
+    /**
+     * HikariCP aborts the connections in use. That can take many seconds on an unresponsive server, so this waits only
+     * briefly.
+     */
     @Override
     public void closeRemaining() {
         HikariDataSource known = pool;

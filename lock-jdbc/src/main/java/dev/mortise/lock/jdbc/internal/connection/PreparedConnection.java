@@ -18,10 +18,10 @@ public final class PreparedConnection {
     public final Session session;
     private final Map<String, PreparedStatement> statements = new HashMap<>();
 
-    /** When it was given back last, in the time of {@link System#nanoTime}; 0 if it never was. */
+    /** The {@link System#nanoTime} at which this was last returned to its pool, or 0 if it never was. */
     public long returnedAt;
 
-    /** How long a statement may wait for a lock, in milliseconds; 0 where it does not wait. */
+    /** How long a statement may wait for a row lock, in milliseconds, or 0 if statements take no such parameter. */
     public long lockWaitMillis;
 
     public PreparedConnection(Session session) {
@@ -49,12 +49,12 @@ public final class PreparedConnection {
         });
     }
 
-    /** A statement that may wait for somebody else's lock. */
+    /** Runs a write that may wait for a row lock, adding the lock timeout where statements take one. */
     public <T> List<T> change(String sql, Reader<T> reader, Object... parameters) throws SQLException {
         return query(sql, reader, lockWaitMillis == 0 ? parameters : withLockWait(parameters));
     }
 
-    /** These parameters, and how long the statement may wait, as the last. */
+    /** Returns the parameters with the lock timeout appended. */
     public Object[] withLockWait(Object... parameters) {
         Object[] more = Arrays.copyOf(parameters, parameters.length + 1);
         more[parameters.length] = String.valueOf(lockWaitMillis);
@@ -62,13 +62,14 @@ public final class PreparedConnection {
     }
 
     /**
-     * Reads to the end: a statement that answers rows commits after the last one, and may still fail there.
+     * Runs the statement and reads all rows, because it commits after the last row and may still fail then.
      *
-     * @throws SQLException also at a warning: a commit whose wait for its copies was cut short is told as a success with one
+     * @throws SQLException also on a warning, which is how PostgreSQL reports a commit whose wait for a standby was
+     *     cancelled
      */
     public <T> List<T> query(String sql, Reader<T> reader, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
-        // Not executeQuery, with which Connector/J refuses INSERT … RETURNING.
+        // Connector/J's executeQuery refuses INSERT … RETURNING.
         execute(statement);
         try (ResultSet rows = statement.getResultSet()) {
             List<T> read = read(rows, reader);
@@ -100,7 +101,7 @@ public final class PreparedConnection {
         }
     }
 
-    /** How many rows it found to change. */
+    /** Returns how many rows the statement matched. */
     public int update(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
         execute(statement);
@@ -110,9 +111,8 @@ public final class PreparedConnection {
     }
 
     /**
-     * Statements in one request, carried out one after the other, each with a list of its own: the rows it answered, or a
-     * single one with the number of rows it found to change. Where one fails, what became of those before it is up to the
-     * database's rules for such requests.
+     * Runs several statements in one request, and returns a list for each: its rows, or a single row with its update
+     * count. If one fails, the database decides whether the earlier ones are rolled back.
      */
     public List<List<Object[]>> queries(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
@@ -147,7 +147,7 @@ public final class PreparedConnection {
 
     private static void requireNoWarning(Statement statement) throws SQLException {
         for (SQLWarning each = statement.getWarnings(); each != null; each = each.getNextWarning()) {
-            // Notices have no class of their own: a role may ask for many.
+            // Ignore notices, which have SQLSTATE 00000. A role's settings may enable many of them.
             if (!"00000".equals(each.getSQLState())) {
                 throw new SQLException("a warning: " + each.getMessage(), "01000", each);
             }

@@ -3,7 +3,7 @@ package dev.mortise.lock.jdbc.internal.connection;
 import java.sql.SQLException;
 import org.jspecify.annotations.Nullable;
 
-/** What we find wrong with a database ourselves, before or instead of its driver, with what to do about it. */
+/** A problem with the database that Mortise detects itself, with advice on how to fix it. */
 public class Refusal extends SQLException {
     private static final long serialVersionUID = 1;
 
@@ -20,7 +20,7 @@ public class Refusal extends SQLException {
         this.temporary = temporary;
     }
 
-    /** A state that a restart or a failover can cause, and that then passes. */
+    /** Returns a transient refusal, for a state that a restart or a failover can cause. */
     public static Refusal temporary(String what, String advice, @Nullable Throwable cause) {
         return new Refusal(what, advice, cause, true);
     }

@@ -6,7 +6,9 @@ import java.sql.Statement;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** A connection of our own, or one of the application's, which is given back as it was or evicted. */
+/**
+ * A session with a database server. If the connection is the application's, closing restores its settings or evicts it.
+ */
 public abstract class ServerSession implements Session {
     /** The least time for restoring settings, so that a call near its deadline does not break the connection. */
     private static final int RESTORE_MILLIS = 1000;
@@ -77,7 +79,7 @@ public abstract class ServerSession implements Session {
         tainted = true;
     }
 
-    /** The connection broke during a request, which the server may still be executing. */
+    /** Called when the connection breaks during a request, which the server may still be executing. */
     public void abandoned() {}
 
     @Override
@@ -118,7 +120,7 @@ public abstract class ServerSession implements Session {
 
     @Override
     public void requireSameStore() {
-        // The server's name leads where it leads; a new connection is probed.
+        // A server's identity cannot be checked here. New connections are probed instead.
     }
 
     @Override
@@ -128,7 +130,7 @@ public abstract class ServerSession implements Session {
                 Eviction.evict(connection);
             }
         } catch (SQLException e) {
-            // It is given up either way; nothing of value was left in it.
+            // The connection is discarded anyway, and has no uncommitted work.
             System.getLogger(ServerSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
         }
     }

@@ -8,10 +8,10 @@ import java.util.concurrent.Callable;
 public interface Session {
     Connection connection();
 
-    /** How long what follows may take, where that can be limited. */
+    /** Sets the timeout of the following requests, if the database supports one. */
     void limit(long nanos) throws SQLException;
 
-    /** Does this work with the connection: in a thread that is not interrupted, where the database needs that. */
+    /** Runs work that uses the connection. H2 runs it on a thread that is never interrupted. */
     default <T> T run(Callable<T> work) throws SQLException {
         try {
             return work.call();
@@ -22,7 +22,7 @@ public interface Session {
         }
     }
 
-    /** The statement, so that the database itself gives it up before that, where its text can say so. */
+    /** Returns the statement with this session's timeout and settings added, if the SQL can carry them. */
     default String limited(String sql) {
         return sql;
     }
@@ -38,21 +38,24 @@ public interface Session {
     }
 
     /**
-     * Proves that the other side is still there, where it could have gone unnoticed. Asked before a session is used
-     * that was not used for a while: then a statement need not be sent to find out, with an outcome unknown.
+     * Checks that the server still responds. Called before an idle session is reused, so that a dead connection does
+     * not leave a write with an unknown outcome.
      */
     void requireAlive() throws SQLException;
 
     /**
-     * Proves that what others open under this store's name is still what this connection works in.
+     * Checks that this connection still uses the database that other clients would open under the store's name.
      *
-     * @throws SQLException if it is not: then what it answered means nothing
+     * @throws SQLException if it does not; the connection's results are then invalid
      */
     void requireSameStore() throws SQLException;
 
     void close();
 
-    /** After this, which closes what was prepared on it: before its connection, which others may go on using. */
+    /**
+     * Runs {@code first}, which closes the prepared statements, and then closes the session. Others may reuse the
+     * connection afterwards.
+     */
     default void close(Runnable first) {
         first.run();
         close();

@@ -8,7 +8,7 @@ public interface SessionFactory {
     /** How many sessions may be open at once. */
     int sessions();
 
-    /** Where strategy {@code table} gets its sessions. */
+    /** Returns the source of sessions for strategy {@code table}. */
     SessionSource sessionSource(Duration callTimeout);
 
     /** How long the driver may need to find a server, if that is more than a call timeout. */
@@ -17,10 +17,10 @@ public interface SessionFactory {
     }
 
     /**
-     * Connects, checks that the database is set up as the guarantees need it, and makes the table if it is not there.
+     * Connects, checks that the database's settings support the guarantees, and creates the table if it is missing.
      *
-     * @param reopening true if this store was open before: what has gone since is then not made anew
-     * @param nanos how long it may take, where that can be limited
+     * @param reopening true if this client has connected before; a missing table or file is then an error
+     * @param nanos the timeout, if the database supports one
      */
     Session open(boolean reopening, long nanos) throws SQLException;
 }

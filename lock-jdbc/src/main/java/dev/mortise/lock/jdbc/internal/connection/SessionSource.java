@@ -12,12 +12,12 @@ public interface SessionSource {
      */
     void giveBack(PreparedConnection db, boolean healthy);
 
-    /** A connection broke, so the idle ones probably did too. */
+    /** Discards the idle sessions. Called when a connection breaks, because the idle ones probably broke too. */
     default void discardIdle() {}
 
     /** Closes the idle sessions, and each borrowed one when it is given back. */
     default void close() {}
 
-    /** Follows {@link #close} when the calls in progress have ended or timed out. */
+    /** Called after {@link #close}, when the calls in progress have ended or timed out. */
     default void closeRemaining() {}
 }

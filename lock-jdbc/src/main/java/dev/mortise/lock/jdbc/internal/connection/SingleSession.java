@@ -4,7 +4,7 @@ import java.sql.SQLException;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
-/** The one connection of a SQLite client, reopened after an error. Its callers take turns. */
+/** The single connection of an SQLite client, reopened after an error. Only one call may use it at a time. */
 public final class SingleSession implements SessionSource {
     private final AtomicReference<@Nullable PreparedConnection> idle = new AtomicReference<>();
     private final SessionFactory factory;

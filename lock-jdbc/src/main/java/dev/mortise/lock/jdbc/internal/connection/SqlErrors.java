@@ -3,12 +3,12 @@ package dev.mortise.lock.jdbc.internal.connection;
 import java.sql.SQLException;
 import java.util.Objects;
 
-/** Classifies and explains the errors of one database, and says when a retry is possible. */
+/** Classifies and explains the errors of one database, and decides when a retry is possible. */
 public interface SqlErrors {
-    /** Whether the database was busy with somebody else: nothing was done, and the same may succeed a little later. */
+    /** Whether the error is due to contention: the statement had no effect, and a retry may succeed. */
     boolean isBusy(SQLException e);
 
-    /** Whether the session that failed so is of no use any more, and others of the same age perhaps neither. */
+    /** Whether the error makes the session unusable. Other open sessions may then be broken too. */
     boolean isBroken(SQLException e);
 
     /** Whether the server has become read-only, as a former primary does, or cannot reach its standby. */
@@ -17,18 +17,18 @@ public interface SqlErrors {
     }
 
     /**
-     * How much time must be left for another try. With less, a statement that waits for somebody else's lock could be given
-     * up here before the database gives it up, and then nobody knows what came of it.
+     * The least time that a retry needs. With less, the client could time out before the database ends a lock wait,
+     * which would leave the outcome unknown.
      */
     long minRetryNanos();
 
-    /** Whether a write that failed so may have been done all the same. */
+    /** Whether a write that failed with this error may still have been committed. */
     boolean mayHaveTakenEffect(SQLException e);
 
-    /** What came of it, in words for people. */
+    /** Describes the error for a message. */
     String describe(SQLException e);
 
-    /** What to do about it. */
+    /** Suggests a remedy for the error. */
     String advice(SQLException e);
 
     /** The SQLSTATE, never null. */

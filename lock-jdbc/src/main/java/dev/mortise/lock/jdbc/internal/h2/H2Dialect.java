@@ -20,20 +20,20 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * H2, by the clock of the machine that has the database. Its clock in a statement is that of the statement's start, which
- * may be older than its lock of the row: that ends no lease sooner, and lets nobody in sooner.
+ * The dialect for H2, which uses the clock of the database's machine. A statement reads the clock at its start,
+ * possibly before it has locked the row. That neither ends a lease early nor grants a lock early.
  */
 public final class H2Dialect extends ServerDialect {
     public static final String DDL = "h2.sql";
 
-    /** What was committed within the last half second may be lost with the server, and is never flushed by a commit. */
+    /** A restart is not survived: H2 does not flush at commit, so a crash can lose the last half second. */
     public static final Guarantees GUARANTEES =
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     private final String table;
     private final LockStatements statements;
 
-    /** In this schema; null for the default one, by whatever name. */
+    /** A null {@code schema} selects PUBLIC. */
     public H2Dialect(ConnectionSource source, @Nullable String schema, LockTable lockTable) {
         super(source, lockTable, TABLE);
         if (schema != null && (schema.isEmpty() || schema.length() > 256)) {
@@ -41,7 +41,7 @@ public final class H2Dialect extends ServerDialect {
         }
         // Backticks allow a reserved word, and leave the case to the database.
         String name = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '`' + lockTable.name() + '`';
-        // Names without quotes, in upper or lower case as the database has it.
+        // The table's name has no double quotes, so the database's own case rule applies.
         table = (schema == null ? "PUBLIC" : '"' + schema.replace("\"", "\"\"") + '"') + "." + name;
         statements = new H2Statements(table);
     }
@@ -71,7 +71,7 @@ public final class H2Dialect extends ServerDialect {
         return "H2";
     }
 
-    /** As for the others, in threads that are not interrupted. */
+    /** Opens a session as the superclass does, but on a thread that is never interrupted. */
     @Override
     public Session open(boolean reopening, long nanos) throws SQLException {
         long end = System.nanoTime() + nanos;
@@ -140,11 +140,11 @@ public final class H2Dialect extends ServerDialect {
         }
     }
 
-    /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
+    /** Returns whether the table exists. Throws if a required privilege or column is missing. */
     private boolean checkTable(Connection connection) throws SQLException {
         try (var statement = connection.prepareStatement(statements.texts().release());
                 var claim = connection.prepareStatement(statements.texts().acquire())) {
-            // No lock has this name: nothing is changed. The other one needs the rights to be compiled.
+            // No lock has an empty name, so nothing changes. Preparing the acquire statement checks its privileges.
             statement.setString(1, "");
             statement.setString(2, "");
             statement.executeQuery().close();

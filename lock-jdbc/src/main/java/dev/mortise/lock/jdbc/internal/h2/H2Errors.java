@@ -17,7 +17,7 @@ public final class H2Errors implements SqlErrors {
 
     private static final int GENERAL_ERROR = 50000;
 
-    /** A row with this key is there already. */
+    /** The error code for a duplicate key. */
     public static final int DUPLICATE = 23505;
 
     private final String table;
@@ -29,7 +29,8 @@ public final class H2Errors implements SqlErrors {
     @Override
     public boolean isBusy(SQLException e) {
         return switch (e.getErrorCode()) {
-            // Rolled back: lock timeout, deadlock, changed by another, made by another at the same time, cancelled.
+            // H2 rolled the statement back: lock timeout, deadlock, concurrent update, concurrent insert, or
+            // cancellation.
             case 50200, 40001, 90131, DUPLICATE, 57014 -> true;
             default -> false;
         };
@@ -38,7 +39,7 @@ public final class H2Errors implements SqlErrors {
     @Override
     public boolean isBroken(SQLException e) {
         return switch (e.getErrorCode()) {
-            // Connection broken, closed; database closed, closing; its file cannot be read or written.
+            // The connection is broken or closed, the database is closed or closing, or its file had an I/O error.
             case 90067, 90007, 90098, 90121, 90028, 90031 -> true;
             // A statement that races with a shutdown also fails with these.
             case EXCLUSIVE_MODE, GENERAL_ERROR -> true;
@@ -58,7 +59,7 @@ public final class H2Errors implements SqlErrors {
         }
         String state = state(e);
         return switch (state.length() < 2 ? "" : state.substring(0, 2)) {
-            // Said by the database of a statement that it then rolled back.
+            // The database rolls a statement back after errors of these classes.
             case "21", "22", "23", "28", "42" -> false;
             default -> !Set.of(NO_RIGHT, 90020, 90097).contains(e.getErrorCode());
         };
@@ -69,7 +70,7 @@ public final class H2Errors implements SqlErrors {
         return switch (e.getErrorCode()) {
             case 50200, DUPLICATE -> "another transaction kept the row locked for too long";
             case 40001, 90131 -> "repeated conflicts with other transactions";
-            // It adds the statement.
+            // H2 appends the SQL text to its message.
             default ->
                 String.valueOf(e.getMessage())
                         .replaceFirst("(?s); SQL statement:.*", "")

@@ -22,21 +22,21 @@ import java.util.concurrent.TimeoutException;
 /** A session of H2, whose calls run on threads that are never interrupted. */
 final class H2Session extends ServerSession {
     /**
-     * H2 runs in the calling thread; and where the database is a file of this process, an interrupt of a thread that reads
-     * or writes would close it for all. These are never interrupted. They end a second after their last use.
+     * The threads for H2 calls, which are never interrupted and end after one idle second. Embedded H2 does its I/O on
+     * the calling thread, where an interrupt would close the file for the whole process.
      */
     private static final ExecutorService THREADS = new ThreadPoolExecutor(
             0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), Threads.factory("mortise-jdbc-h2"));
 
     private static final String ISOLATE = "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL ";
 
-    /** How long what follows may take. */
+    /** The timeout of the following requests. */
     long nanosLeft = 1;
 
     /** How long a statement waits for a row, in milliseconds; 0 if that is not known. */
     private int lockTimeout;
 
-    /** As it was when it was borrowed; negative if unknown. */
+    /** The connection's lock timeout when it was borrowed; negative if unknown. */
     private int originalLockTimeout = -1;
 
     private String level = "";
@@ -101,7 +101,7 @@ final class H2Session extends ServerSession {
     @Override
     public void limit(long nanos) throws SQLException {
         nanosLeft = nanos;
-        // Half of it at most, so that the database gives a wait up, and says so, before we do.
+        // Allow at most half the time, so that H2 reports a lock timeout before the client times out.
         int millis = (int) Long.highestOneBit(Math.max(1, Math.min(TableConnections.LONGEST_WAIT, nanos / 2_000_000)));
         if (millis != lockTimeout) {
             lockTimeout = millis;
@@ -146,9 +146,9 @@ final class H2Session extends ServerSession {
     }
 
     /**
-     * In another thread, which no interrupt reaches, within this time.
+     * Runs the call on a thread that is never interrupted, and waits at most {@code nanos}.
      *
-     * @throws SQLException also if it is not through by then: it then goes on for itself
+     * @throws SQLException also on a timeout; the call then continues in the background
      */
     private static <T> T runUninterrupted(long nanos, Callable<T> call) throws SQLException {
         Future<T> future = THREADS.submit(call);

@@ -17,7 +17,7 @@ import java.util.List;
 final class H2Statements implements LockStatements {
     private static final String KNOWN_ROW = StoredLayout.isLockRow("l.");
 
-    /** Rounded down. */
+    /** The database's clock in milliseconds, rounded down. */
     private static final String NOW = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000) AS BIGINT)";
 
     private static final String MICROS = "CAST(FLOOR(EXTRACT(EPOCH FROM CURRENT_TIMESTAMP) * 1000000) AS BIGINT)";
@@ -42,7 +42,7 @@ final class H2Statements implements LockStatements {
                 + " VALUES (q.n, " + FORMAT + ", '" + TABLE + "', " + MICROS + ", q.o, q.ms, " + until("q.ms") + "))";
         String lookUp = "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM " + table
                 + " WHERE name = ?";
-        // The grants in the outer loop, and their rows by key.
+        // The join loops over the grants, and finds each row by its primary key.
         renew = "SELECT name, owner, token, lease_ms FROM FINAL TABLE (MERGE INTO " + table + " l USING (SELECT * FROM"
                 + " UNNEST(CAST(? AS VARCHAR(1536) ARRAY), CAST(? AS VARCHAR(128) ARRAY), CAST(? AS BIGINT ARRAY))"
                 + " AS a(n, o, t)) q ON l.name = q.n AND l.owner = q.o AND l.token = q.t"
@@ -61,7 +61,8 @@ final class H2Statements implements LockStatements {
         String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
                 + " WHERE l.name = ? AND l.owner = ? AND " + KNOWN_ROW + " AND l.until_ms > " + until("l.lease_ms")
                 + ")";
-        // As bytes, because the database may have a collation. Some compatibility modes have no LIMIT.
+        // Names are compared as bytes, because the database may have a collation. Some compatibility modes have no
+        // LIMIT.
         Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
         texts = new StatementTexts(
                 acquire, lookUp, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
@@ -82,7 +83,7 @@ final class H2Statements implements LockStatements {
         return new Query(renew, LockStatements.renewalArrays(grants));
     }
 
-    /** A row that somebody keeps locked makes the whole statement fail. */
+    /** True, because a locked row fails the whole statement instead of being skipped. */
     @Override
     public boolean omitsEndedClaims() {
         return true;

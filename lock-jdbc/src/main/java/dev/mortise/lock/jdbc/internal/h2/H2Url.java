@@ -14,7 +14,7 @@ import java.time.Duration;
 import java.util.Locale;
 import java.util.Properties;
 
-/** Connections of our own. */
+/** Opens connections to the H2 database of a JDBC URL. */
 public final class H2Url implements ConnectionSource {
     public static final String SCHEME = "jdbc:h2";
 
@@ -23,7 +23,7 @@ public final class H2Url implements ConnectionSource {
     private final StoreUri uri;
     private final Properties properties = new Properties();
 
-    /** An open connection keeps other processes from a database in a file. */
+    /** Keeps no late connection, because an open connection locks other processes out of a database file. */
     private final Connector connector = new Connector(Duration.ZERO);
 
     public H2Url(StoreUri uri, Duration callTimeout) {
@@ -32,7 +32,7 @@ public final class H2Url implements ConnectionSource {
         String form = "jdbc:h2:tcp://host/database?option=value;SETTING=value";
         UriText checked = JdbcUrls.checked(uri, form);
         if (!checked.names().isEmpty()) {
-            // H2 would take it for a part of the database's name.
+            // H2 would treat the option as part of the database's name.
             throw new IllegalArgumentException(
                     "the JDBC URL has an unknown option after the ?; H2's own settings and the login follow a semicolon: "
                             + form);
@@ -45,13 +45,13 @@ public final class H2Url implements ConnectionSource {
                             + " server, or for tests the in-memory store");
         }
         if (upper.replace(" ", "").contains(";AUTO_SERVER=TRUE")) {
-            // Killed, such a client takes the last half second of all with it.
+            // If that client is killed, all clients lose the last half second of commits.
             throw new IllegalArgumentException(
                     "AUTO_SERVER makes one client the server for the others, whose locks are lost when"
                             + " it exits: start an H2 server, and use jdbc:h2:tcp://host/database");
         }
         if (upper.matches("(?s)JDBC:H2:(TCP|SSL):.*") && !upper.contains("NETWORK_TIMEOUT")) {
-            // H2 ignores setNetworkTimeout, so a dropped connection would keep its place in the pool for good.
+            // H2 ignores setNetworkTimeout, so a dropped connection would occupy the pool forever.
             properties.setProperty(
                     "NETWORK_TIMEOUT", String.valueOf(Math.min(Integer.MAX_VALUE, 1000 + callTimeout.toMillis())));
         }
@@ -93,7 +93,7 @@ public final class H2Url implements ConnectionSource {
         }
     }
 
-    /** The driver shows the URL, in which there may be a password. */
+    /** Replaces errors in which the driver shows the URL, which may contain a password. */
     private static SQLException explainFailure(SQLException e) {
         return switch (e.getErrorCode()) {
             case 28000 ->

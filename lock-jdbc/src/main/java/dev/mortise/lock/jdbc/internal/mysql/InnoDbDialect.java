@@ -22,38 +22,38 @@ import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Checks the server and the lock table, as far as MariaDB and MySQL are alike. */
+/** The server and table checks that MariaDB and MySQL share. */
 public abstract class InnoDbDialect extends ServerDialect {
 
-    /** With settings under which what was committed is on the disk. */
+    /** The guarantees if the server flushes each commit to disk. */
     public static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
             StoreEvent.STORE_RESTART);
 
-    /** Without: a crash of the server or its machine may bring a row back as it was some time before. */
+    /** The guarantees if commits are not flushed, so that a crash may restore an older version of a row. */
     static final Guarantees NOT_DURABLE =
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    /** Between the statements of a request. */
+    /** Separates the statements of one request. */
     static final String SEPARATOR = ";\n";
 
     private final Guarantees whenDurable;
     private final Guarantees whenNotDurable;
 
-    /** The database of the table; null for the one that the first connection has. Always the same from then on. */
+    /** The table's database. If null, the first connection's current database is used, and never changes afterwards. */
     private volatile @Nullable String database;
 
     private volatile @Nullable MariaDbStatements statements;
     private final AbandonedSessions abandoned = new AbandonedSessions();
 
-    /** The strategy {@code table}. */
+    /** Creates a dialect for strategy {@code table}. */
     InnoDbDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
         this(source, database, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
-    /** Promises the one or the other, as the server has it. */
+    /** The server's durability settings select which of the two guarantees is declared. */
     InnoDbDialect(
             ConnectionSource source,
             @Nullable String database,
@@ -70,7 +70,7 @@ public abstract class InnoDbDialect extends ServerDialect {
         }
     }
 
-    /** The database of the table, from the first connection on. */
+    /** Returns the table's database. Available after the first connection. */
     final String database() {
         return Objects.requireNonNull(database, "not open");
     }
@@ -136,7 +136,7 @@ public abstract class InnoDbDialect extends ServerDialect {
                                 .getOrDefault("INNODB_FLUSH_METHOD", "")
                                 .toLowerCase(Locale.ROOT))
                 && !isOn(variables, "DEBUG_NO_SYNC");
-        // What the binary log lacks after a crash of the machine is undone.
+        // After a machine crash, recovery rolls back the transactions that the binary log lacks.
         boolean logs = !isOn(variables, "LOG_BIN")
                 || variables.getOrDefault("SYNC_BINLOG", "0").equals("1");
         recordDurability(
@@ -165,10 +165,10 @@ public abstract class InnoDbDialect extends ServerDialect {
         }
     }
 
-    /** Whatever the server or the URL has the driver set, each statement commits by itself, under READ COMMITTED. */
+    /** Sets auto-commit and READ COMMITTED, overriding the settings of the server and the URL. */
     abstract void configure(Connection connection, Map<String, String> variables) throws SQLException;
 
-    /** The checks that hold for MySQL too. */
+    /** Refuses the settings that are unsafe on both MariaDB and MySQL. */
     static void requireSettings(Map<String, String> variables) throws Refusal {
         if (isOn(variables, "WSREP_ON")) {
             throw new Refusal(
@@ -222,9 +222,9 @@ public abstract class InnoDbDialect extends ServerDialect {
                 .contains(variables.getOrDefault(variable, "").toUpperCase(Locale.ROOT));
     }
 
-    /** Whether the table is there; with all rights and columns that are needed, or else this fails. */
+    /** Returns whether the table exists. Throws if a required privilege or column is missing. */
     private boolean checkTable(Connection connection, long end) throws SQLException {
-        // No lock has this name: nothing is changed.
+        // No lock has an empty name, so nothing changes.
         try (PreparedStatement statement =
                 connection.prepareStatement(limited(statements().texts().release(), millis(end)))) {
             statement.setString(1, "");

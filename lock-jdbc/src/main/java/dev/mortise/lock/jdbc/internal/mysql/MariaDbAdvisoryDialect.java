@@ -18,11 +18,11 @@ import java.sql.SQLException;
 import java.util.List;
 
 /**
- * GET_LOCK of MariaDB.
+ * Advisory locks on MariaDB, using {@code GET_LOCK}.
  *
- * <p>Several statements go in one request; each is a transaction of its own, and begins when the one before it has ended.
- * The second acts only if the session has the key by then. Such a request cannot be prepared by the driver. So the statements on
- * the row are prepared by {@code PREPARE} when a session begins: to read their texts costs the server more than to carry them out.
+ * <p>One request carries several statements, which run in order as separate transactions. The second acts only if the
+ * session has the key by then. The driver cannot prepare such a request, so each session prepares the row statements
+ * with {@code PREPARE}: parsing them costs the server more than executing them.
  */
 public final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDialect {
     public static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
@@ -34,7 +34,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
     static final Guarantees NOT_DURABLE = AdvisoryDialect.guarantees(
             StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    /** Without a limit to the statement, which would end the wait. */
+    /** Disables the statement timeout, which would end the wait. */
     private static final String AWAIT =
             SET_STATEMENT + " max_statement_time=0 FOR SELECT GET_LOCK(?, ?), CONNECTION_ID()";
 
@@ -74,7 +74,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
         }
     }
 
-    /** False if the server has no room for prepared statements. */
+    /** Returns false if the server has reached its limit of prepared statements. */
     private boolean prepare(Connection connection) throws SQLException {
         try (PreparedStatement statement = connection.prepareStatement(PREPARE)) {
             statement.setString(1, mariaDbStatements().take);
@@ -107,7 +107,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
         try {
             return db.queries(sql, parameters);
         } catch (SQLException e) {
-            // It does not know what was prepared: it is another session, or one that somebody has reset.
+            // The server does not know the prepared statement, so a proxy has switched or reset the session.
             throw e.getErrorCode() == 1243 ? NamedLockSession.proxied() : e;
         }
     }
@@ -145,7 +145,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
                 db, (prepared(db) ? RELEASE : mariaDbStatements().releaseLive) + SEPARATOR + UNLOCK, name, owner, key);
         boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
         boolean live = ((Number) answers.get(0).get(0)[0]).longValue() == 1;
-        // One that has ended is cleared, too.
+        // If the claim has expired, a second statement clears its row.
         return new ReleaseResult(live || statements().release(db, name, owner), unlocked);
     }
 

@@ -17,19 +17,19 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** MariaDB, whose server's clock is the database's clock. */
+/** The dialect for MariaDB, which uses the server's clock. */
 public class MariaDbDialect extends InnoDbDialect {
     public static final String DDL = "mariadb.sql";
 
     private static final Pattern VERSION = Pattern.compile("(\\d+)\\.(\\d+)\\..*");
 
-    /** Begins a statement with settings of its own. */
+    /** The prefix that applies settings to a single statement. */
     static final String SET_STATEMENT = "SET STATEMENT";
 
     /**
-     * Of each statement: its time zone, that assignments run from left to right (which SIMULTANEOUS_ASSIGNMENT, a part of
-     * ORACLE, changes), that it may answer all rows, and how long it waits for rows and tables, in seconds.
-     * NO_BACKSLASH_ESCAPES must stay as it is: the driver quotes the next statement by the mode of the last response.
+     * The settings that every statement needs: UTC, assignments from left to right (SIMULTANEOUS_ASSIGNMENT, part of
+     * the ORACLE mode, changes that), no row limit, and lock waits of one second. NO_BACKSLASH_ESCAPES must stay as it
+     * is, because the driver quotes the next statement by the mode of the last response.
      */
     private static final String SETTINGS =
             "time_zone='+00:00', sql_mode=IF(FIND_IN_SET('NO_BACKSLASH_ESCAPES', @@sql_mode),"
@@ -39,10 +39,10 @@ public class MariaDbDialect extends InnoDbDialect {
     /** The longest wait for a lock, in milliseconds. */
     private static final long LOCK_WAIT = 1000;
 
-    /** The variable that tells the isolation. */
+    /** The name of the isolation variable, which depends on the server's version. */
     private volatile String isolation = "tx_isolation";
 
-    /** For strategy {@code table}. */
+    /** Creates a dialect for strategy {@code table}. */
     public MariaDbDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
         super(source, database, lockTable);
     }
@@ -135,9 +135,9 @@ public class MariaDbDialect extends InnoDbDialect {
     }
 
     /**
-     * In the statement, so that it costs no round trip and ends with it, whatever the user, the server or a pool have set:
-     * its time zone; that it may answer all rows; how long it waits for rows and for the table, in whole seconds; and how long it may take at all. That
-     * is a power of two, so that there are few statements.
+     * Prefixes the statement with {@link #SETTINGS} and a timeout. That costs no round trip, overrides the settings of
+     * the user, server and pool, and leaves nothing to restore. The timeout is a power of two, to keep the number of
+     * distinct statements small.
      */
     @Override
     String limited(String sql, long millis) {
@@ -146,7 +146,7 @@ public class MariaDbDialect extends InnoDbDialect {
                 + String.format(Locale.ROOT, "%03d", limit % 1000) + " FOR " + sql;
     }
 
-    /** Only the isolation cannot be set for one statement. */
+    /** Changes only the isolation of a borrowed session, because all other settings can be set per statement. */
     private final class MariaDbSession extends InnoDbSession {
         private static final String ISOLATE = "SET SESSION TRANSACTION ISOLATION LEVEL ";
         private String level = "";
@@ -159,14 +159,14 @@ public class MariaDbDialect extends InnoDbDialect {
         @Override
         public void limit(long nanos) throws SQLException {
             super.limit(nanos);
-            // Half of it: the server gives a wait up, and says so, before we do.
+            // Allow half the time, so that the server reports a timeout before the client times out.
             millis = nanos / 2_000_000;
         }
 
         @Override
         public String limited(String sql) {
             if (source.ownsConnections() && millis >= LOCK_WAIT) {
-                // The session has the settings, and its waits for locks end sooner than the call.
+                // The session already has the settings, and its lock waits end before the call times out.
                 return sql;
             }
             StringBuilder all = new StringBuilder();

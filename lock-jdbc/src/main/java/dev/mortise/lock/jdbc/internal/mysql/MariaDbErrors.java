@@ -22,15 +22,15 @@ class MariaDbErrors implements SqlErrors {
     @Override
     public boolean isBusy(SQLException e) {
         return switch (e.getErrorCode()) {
-            // The server rolled the statement back: lock wait timeout, deadlock, its time is over, cancelled, changed
-            // since it was read, the table is being changed. Or it did not come to it: too many connections, of this
-            // user, of all.
+            // The server rolled the statement back (lock wait timeout, deadlock, statement timeout, cancellation,
+            // concurrent update, changed table definition), or never ran it (too many connections for the user or the
+            // server).
             case 1205, 1213, 1969, 1317, 1020, 1412, 1040 -> true;
             default -> isUserConnectionLimit(e) || state(e).equals("40001");
         };
     }
 
-    /** Not those limits that count an hour. */
+    /** Whether the user has too many open connections. Hourly limits do not count. */
     private static boolean isUserConnectionLimit(SQLException e) {
         return e.getErrorCode() == 1203
                 || (e.getErrorCode() == 1226 && String.valueOf(e.getMessage()).contains("max_user_connections"));
@@ -38,7 +38,7 @@ class MariaDbErrors implements SqlErrors {
 
     @Override
     public boolean isBroken(SQLException e) {
-        // Killed, or shut down.
+        // 1927 means that the connection was killed, and 1053 that the server is shutting down.
         return (state(e).startsWith("08") && !isBusy(e)) || e.getErrorCode() == 1927 || e.getErrorCode() == 1053;
     }
 
@@ -47,7 +47,7 @@ class MariaDbErrors implements SqlErrors {
         return e.getErrorCode() == 1290 || e.getErrorCode() == 1836 || isRefusedAsReadOnly(e);
     }
 
-    /** The overflow by which {@link MariaDbStatements} fails a statement. */
+    /** Whether this is the overflow error that {@link MariaDbStatements} causes on a read-only server. */
     private static boolean isRefusedAsReadOnly(SQLException e) {
         return e.getErrorCode() == 1690 && String.valueOf(e.getMessage()).contains("read_only");
     }
@@ -64,7 +64,7 @@ class MariaDbErrors implements SqlErrors {
         }
         String state = state(e);
         return switch (state.length() < 2 ? "" : state.substring(0, 2)) {
-            // Said by the server of a statement that it then rolled back.
+            // The server rolls a statement back after errors of these classes.
             case "21", "22", "23", "25", "28", "42" -> false;
             default -> !Set.of(1290, 1836, 1665, 1366, 1364, 1114).contains(e.getErrorCode());
         };

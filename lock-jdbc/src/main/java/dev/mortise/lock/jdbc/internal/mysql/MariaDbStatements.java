@@ -18,8 +18,9 @@ import java.util.List;
 /**
  * The statements of {@link MariaDbDialect} for one table. {@link MySqlStatements} shares those without RETURNING.
  *
- * <p>MariaDB has no UPDATE … RETURNING (before 13), but INSERT … RETURNING. So what changes a row is written as an insert of
- * that very row: its SELECT locks the row by its key and judges it, once, and the insert then meets it and updates it.
+ * <p>MariaDB has INSERT … RETURNING, but no UPDATE … RETURNING before version 13. An update is therefore written as an
+ * insert of the same row: its SELECT locks the row by primary key and tests it once, and the duplicate key turns the
+ * insert into an update.
  */
 public final class MariaDbStatements implements LockStatements {
     /**
@@ -30,13 +31,14 @@ public final class MariaDbStatements implements LockStatements {
             "(9223372036854775807 + (CONCAT(@@read_only) NOT IN ('0', 'OFF')) - 9223372036854775807)";
 
     /**
-     * Microseconds since 1970; fails on a read-only server. Not NOW(), which is the time of the statement's start, before it waited for a row, and which a
-     * session can set. Not UNIX_TIMESTAMP, which ends in 2038 before 11.5. The statement's time zone is UTC.
+     * The clock in microseconds since 1970; fails on a read-only server. The statement's time zone must be UTC. NOW()
+     * is unsuitable, because it is read before the wait for a row and a session can set it. UNIX_TIMESTAMP ends in 2038
+     * before version 11.5.
      */
     static final String MICROS =
             "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01 00:00:00', SYSDATE(6)) + " + REFUSE_READ_ONLY + ")";
 
-    /** Rounded down. */
+    /** The clock in milliseconds, rounded down. */
     static final String NOW = "(" + MICROS + " DIV 1000)";
 
     static final String COLUMNS = " (name, format, strategy, token, owner, lease_ms, until_ms)";
@@ -45,7 +47,7 @@ public final class MariaDbStatements implements LockStatements {
         return NOW + " + " + lease + " + 1";
     }
 
-    /** A parameter that is compared as the columns are, not by the connection's collation. */
+    /** Makes a value compare with the columns' collation instead of the connection's. */
     static String ascii(String value) {
         return "CONVERT(" + value + " USING ascii) COLLATE ascii_bin";
     }
@@ -61,22 +63,25 @@ public final class MariaDbStatements implements LockStatements {
 
     final String table;
 
-    /** The condition for a known row, as {@code l}. */
+    /** The condition that row {@code l} has a known format and strategy. */
     final String knownRow;
 
-    /** The rows, as {@code l}, of the claims in a JSON parameter. */
+    /** The join of the claims in a JSON parameter with their rows, whose alias is {@code l}. */
     final String ownRows;
 
-    /** Writes the renewed rows, and lacks only what to do with the duplicate keys. */
+    /** The renewal statement without its ON DUPLICATE KEY clause. */
     final String renewing;
 
-    /** Acquires without a look before, which keeps losers from the row and costs half as much as all else. */
+    /**
+     * The acquire statement without the initial read. That read keeps losers from locking the row, but adds half to the
+     * cost.
+     */
     final String acquireAtOnce;
 
-    /** Frees the name if it is this owner's and live. In: name, owner. */
+    /** Frees the name if this owner's claim is live. Takes name and owner. */
     final String releaseLive;
 
-    /** Acquires if this session has the key. In: name, owner, lease, lease, key, owner. */
+    /** Acquires if this session has the key. Takes name, owner, lease, lease, key and owner. */
     final String take;
 
     private final StatementTexts texts;
@@ -91,8 +96,8 @@ public final class MariaDbStatements implements LockStatements {
         String insert = "INSERT INTO " + table + COLUMNS;
         String t = quoted(tableName) + ".";
 
-        // Judged once, by the row as it is locked, into the sign of the token: the assignments run from left to
-        // right, see the values of those before them, and each would read the clock anew.
+        // The first assignment tests the locked row and records the result in the token's sign. Later assignments,
+        // which run from left to right, read that sign, because each would read the clock anew.
         String judge = " ON DUPLICATE KEY UPDATE"
                 + " token = IF(" + StoredLayout.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
                 + "owner = VALUES(owner) OR " + t + "until_ms <= " + NOW + "),"
@@ -107,7 +112,7 @@ public final class MariaDbStatements implements LockStatements {
         String values = ascii("?") + ", " + FORMAT + ", '" + strategy + "', " + MICROS + ", " + ascii("?") + ", ?, "
                 + until("?");
         acquireAtOnce = insert + " VALUES (" + values + ")" + judge;
-        // Who would lose does not get as far as the row: locking it would wait for whoever has it locked.
+        // NOT EXISTS stops a losing acquire before it locks the row, which could make it wait for another transaction.
         String acquire = insert + " SELECT q.n, " + FORMAT + ", '" + strategy + "', " + MICROS + ", q.o, q.ms, "
                 + until("q.same") + " FROM (SELECT " + ascii("?") + " AS n, " + ascii("?")
                 + " AS o, ? AS ms, ? AS same) q WHERE NOT EXISTS (SELECT 1 FROM " + table
@@ -121,16 +126,16 @@ public final class MariaDbStatements implements LockStatements {
                         + " t bigint PATH '$[2]')) a";
         String match =
                 "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + knownRow;
-        // A table of few rows would be read whole, each row locked for a moment, and skipped by whoever renews it
-        // just then.
+        // Without FORCE INDEX, a small table would be scanned and each row briefly locked, so concurrent renewals would
+        // skip it.
         String row = table + " l FORCE INDEX (PRIMARY)";
         String same = " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, ";
         ownRows = asked + " STRAIGHT_JOIN " + row + " ON " + match;
         renewing = insert + same + until("l.lease_ms") + " FROM " + ownRows + " WHERE l.until_ms > " + NOW + skipLocked;
         renew = renewing
                 + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
-        // Not there any more under this owner and token, for anybody to see; or ended, and locked by nobody who may
-        // just be renewing it.
+        // A claim has ended if no row has its owner and token, or if its row has expired and is not locked by a renewal
+        // in progress.
         ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + asked + " LEFT JOIN " + row + " ON " + match
                 + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
                 + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
@@ -181,7 +186,9 @@ public final class MariaDbStatements implements LockStatements {
         return acquireAtOnce;
     }
 
-    /** A plain update, which cannot tell a claim that has ended from none; such a row is cleared by the other statement. */
+    /**
+     * Tries a plain update first, which matches only a live claim. The general statement then clears an expired one.
+     */
     @Override
     public boolean release(PreparedConnection db, String name, String owner) throws SQLException {
         return db.update(releaseLive, name, owner) == 1 || LockStatements.super.release(db, name, owner);
@@ -198,7 +205,7 @@ public final class MariaDbStatements implements LockStatements {
         return new Query(ended, List.of(asked, asked));
     }
 
-    /** Arrays of name, owner and token. All are printable ASCII. */
+    /** Returns the grants as JSON arrays of name, owner and token, all in printable ASCII. */
     static String json(List<Grant> grants) {
         StringBuilder json = new StringBuilder("[");
         for (Grant grant : grants) {
@@ -223,7 +230,7 @@ public final class MariaDbStatements implements LockStatements {
 
     @Override
     public int maxBatchSize() {
-        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
+        // The request must fit in the socket buffers, so that a server that stops reading cannot block the sender.
         return 1024;
     }
 }

@@ -18,9 +18,9 @@ import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
-/** Connections of our own to the server of a JDBC URL of MariaDB or MySQL, with settings of our own. */
+/** Opens and configures connections to the MariaDB or MySQL server of a JDBC URL. */
 public final class MariaDbUrl implements ConnectionSource {
-    /** Spellings that both drivers take or ignore without declaring them. */
+    /** Options that the drivers accept or ignore without declaring them. */
     private static final Set<String> UNDECLARED = Set.of(
             "usessl",
             "servertimezone",
@@ -42,7 +42,7 @@ public final class MariaDbUrl implements ConnectionSource {
     private final boolean multiStatements;
     private final Connector connector = new Connector(Connector.KEEP_LATE);
 
-    /** With several statements in one request, if the strategy needs that. */
+    /** Set {@code multiStatements} if the strategy sends several statements in one request. */
     public MariaDbUrl(StoreUri uri, Duration callTimeout, boolean multiStatements) {
         this.multiStatements = multiStatements;
         store = uri.toString();
@@ -58,8 +58,8 @@ public final class MariaDbUrl implements ConnectionSource {
         this.uri = uri;
         this.callTimeout = callTimeout;
         if (!url.startsWith(prefix + "//")) {
-            // Without showing it. With a mode (replication, load balancing) the driver would choose the server, and
-            // change it under way.
+            // With a mode such as replication, the driver would choose and switch the server. The message omits the
+            // URL, which may contain a secret.
             throw new IllegalArgumentException("a URL of " + product + " is written " + form
                     + ", without a mode such as replication or loadbalance: one server keeps the locks");
         }
@@ -69,7 +69,7 @@ public final class MariaDbUrl implements ConnectionSource {
                     + " hosts can give a lock two holders. Use one address that leads to the primary");
         }
         if (url.indexOf('@') >= 0) {
-            // The driver takes what is before it for a part of the host's name, and shows it.
+            // The driver would treat the login as part of the host name, and show it in errors.
             throw new IllegalArgumentException("a URL of " + product
                     + " must not have user and password before its host: use the options user and password");
         }
@@ -110,7 +110,7 @@ public final class MariaDbUrl implements ConnectionSource {
     }
 
     private SQLException explainFailure(SQLException e) {
-        // The server names the user: neither that nor the cause is passed on.
+        // The server's message contains the user name, so neither it nor the cause is passed on.
         return switch (e.getErrorCode()) {
             case 1045, 1698 ->
                 new Refusal(
@@ -152,7 +152,10 @@ public final class MariaDbUrl implements ConnectionSource {
         };
     }
 
-    /** Connector/J uses TLS by default, so a restart during its handshake is no fault of the certificates. */
+    /**
+     * Whether an I/O error ended the handshake. Connector/J uses TLS by default, and a server restart must not be
+     * reported as a certificate problem.
+     */
     private boolean isCutOff(Throwable tls) {
         return mysql && tls.getCause() instanceof IOException;
     }
@@ -168,7 +171,7 @@ public final class MariaDbUrl implements ConnectionSource {
         JdbcUrls.setLogin(properties, "user", user);
         JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
         String millis = String.valueOf(Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
-        // Both limit only the login: each call sets its own network timeout.
+        // Both timeouts limit only the login. Each call sets its own network timeout.
         properties.putIfAbsent("connectTimeout", millis);
         properties.setProperty("socketTimeout", properties.getProperty("connectTimeout"));
         properties.setProperty("tcpKeepAlive", "true");
@@ -188,12 +191,12 @@ public final class MariaDbUrl implements ConnectionSource {
         }
         properties.setProperty("autocommit", "true");
         properties.setProperty("transactionIsolation", "READ-COMMITTED");
-        // Ours are the sessions, one a connection, made when they are needed.
+        // Mortise manages the connections, so the driver must not pool them.
         properties.setProperty("pool", "false");
-        // To read the texts of ours costs the server more than to carry them out. Requests of several statements cannot
+        // Parsing these statements costs the server more than executing them. Requests with several statements cannot
         // be prepared.
         properties.setProperty("useServerPrepStmts", String.valueOf(!multiStatements));
-        // Not what a server may ask for.
+        // The server must not be able to request local files.
         properties.setProperty("allowLocalInfile", "false");
         return properties;
     }

@@ -12,7 +12,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** {@code GET_LOCK} of MySQL. The statements of one request commit one after the other. */
+/** Advisory locks on MySQL, using {@code GET_LOCK}. The statements of one request commit one after the other. */
 public final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLockDialect {
     private static final String AWAIT = "SELECT GET_LOCK(?, ?), CONNECTION_ID()";
 
@@ -58,7 +58,7 @@ public final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLoc
         return new TakeResult(hasKey, hasKey ? statements().insert(db, name, owner, leaseMillis) : null);
     }
 
-    /** {@code GET_LOCK} takes whole seconds here. */
+    /** MySQL's {@code GET_LOCK} takes its timeout in whole seconds. */
     @Override
     public Duration shortestWait() {
         return Duration.ofSeconds(1);

@@ -52,7 +52,7 @@ public class MySqlDialect extends InnoDbDialect {
 
     private volatile @Nullable MySqlStatements sql;
 
-    /** The strategy {@code table}. */
+    /** Creates a dialect for strategy {@code table}. */
     public MySqlDialect(ConnectionSource source, @Nullable String database, LockTable lockTable) {
         super(source, database, lockTable);
     }
@@ -119,7 +119,7 @@ public class MySqlDialect extends InnoDbDialect {
         requireSettings(variables);
     }
 
-    /** {@link #checkServer} has done it. */
+    /** Does nothing, because {@link #checkServer} has applied the settings. */
     @Override
     final void configure(Connection connection, Map<String, String> variables) {}
 
@@ -133,7 +133,10 @@ public class MySqlDialect extends InnoDbDialect {
         return new MySqlSession(connection);
     }
 
-    /** MySQL has no variable for this, but refuses to change the next transaction during one. Our statement is the next. */
+    /**
+     * Whether a transaction is open. MySQL has no variable for that, but refuses SET TRANSACTION inside a transaction.
+     * The setting affects only the next transaction, which runs Mortise's statement.
+     */
     public static boolean isInTransaction(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             statement.execute("SET TRANSACTION READ WRITE");

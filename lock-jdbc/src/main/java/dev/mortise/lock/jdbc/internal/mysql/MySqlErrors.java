@@ -16,7 +16,7 @@ final class MySqlErrors extends MariaDbErrors {
         return super.isBroken(e) || e.getErrorCode() == IDLE_DISCONNECT;
     }
 
-    /** A wait for a row takes a second. */
+    /** MySQL's shortest wait for a row is one second. */
     @Override
     public long minRetryNanos() {
         return TimeUnit.MILLISECONDS.toNanos(1200);

@@ -29,16 +29,22 @@ final class MySqlStatements implements LockStatements {
 
     private final MariaDbStatements shared;
 
-    /** Its acquire takes an existing row; in: owner, owner, lease, name, owner. Its adopt: see {@link #adopt}. */
+    /**
+     * Here, acquire only updates an existing row, and takes owner, owner, lease, name and owner. For the parameters of
+     * adopt, see {@link #adopt}.
+     */
     private final StatementTexts texts;
 
-    /** Creates a missing row. In: name, owner, lease, lease, name. */
+    /** Creates a missing row. Takes name, owner, lease, lease and name. */
     private final String insert;
 
-    /** In: the claims. */
+    /** Renews claims, which it takes as JSON. */
     private final String renew;
 
-    /** The claims whose lease began at or after a time. In: the claims, the time. Out: as {@link LockStatements#renew(List)}. */
+    /**
+     * Selects the claims whose lease began at or after a time. Takes the claims and the time, and returns the columns
+     * of {@link LockStatements#renew(List)}.
+     */
     private final String renewed;
 
     MySqlStatements(MariaDbStatements shared, String strategy) {
@@ -137,7 +143,7 @@ final class MySqlStatements implements LockStatements {
         return new Query(renew, List.of(MariaDbStatements.json(grants)));
     }
 
-    /** The write cannot name its rows, so this reads those whose lease began after it was sent. */
+    /** The update cannot return its rows, so this then reads those whose lease began after it was sent. */
     @Override
     public <T> List<T> renew(PreparedConnection db, List<Grant> grants, PreparedConnection.Reader<T> reader)
             throws SQLException {

@@ -10,15 +10,16 @@ import java.sql.Statement;
 import java.util.HexFormat;
 import java.util.List;
 
-/** {@code GET_LOCK} as MariaDB and MySQL share it. Each session is a {@link NamedLockSession}. */
+/** The use of {@code GET_LOCK} that MariaDB and MySQL share. Each session is a {@link NamedLockSession}. */
 public interface NamedLockDialect extends AdvisoryDialect {
     String TRY = "SELECT GET_LOCK(?, 0), CONNECTION_ID()";
     String UNLOCK = "SELECT RELEASE_LOCK(?), CONNECTION_ID()";
     String HOLDS_KEY = "SELECT COALESCE(IS_USED_LOCK(?) = CONNECTION_ID(), 0)";
 
     /**
-     * Of the whole server, so that the database goes into it; at most 64 characters of ASCII, in lower case, because servers
-     * differ in what they take for the same name. Its derivation is frozen: others would not find each other in the queue.
+     * Returns the named lock for a name. Named locks are server-wide, so the hash includes the database. The result is
+     * lower-case ASCII of at most 64 characters, because servers differ in how they compare names. The derivation must
+     * never change, or clients would wait in different queues.
      */
     static String key(String database, String table, String name) {
         try {
@@ -30,7 +31,10 @@ public interface NamedLockDialect extends AdvisoryDialect {
         }
     }
 
-    /** What such a function has answered: true, or false; NULL, if it was interrupted or failed, is neither. */
+    /**
+     * Returns the result of GET_LOCK or RELEASE_LOCK. Throws if another session ran it, or if it is NULL, which means
+     * that the function was killed or failed.
+     */
     static boolean answer(PreparedConnection db, List<Object[]> rows) throws SQLException {
         Object[] row = rows.get(0);
         if (((Number) row[1]).longValue() != ((NamedLockSession) db.session).id()) {
@@ -42,14 +46,14 @@ public interface NamedLockDialect extends AdvisoryDialect {
         return ((Number) row[0]).longValue() == 1;
     }
 
-    /** NULL, too, says that the session does not have it. */
+    /** Returns whether RELEASE_LOCK released the key. NULL means that no session had it. */
     static boolean unlocked(PreparedConnection db, List<Object[]> rows) throws SQLException {
         return rows.get(0)[0] != null && answer(db, rows);
     }
 
     @Override
     default void configure(PreparedConnection db, long leaseMillis) throws SQLException {
-        // Whole seconds, rounded up: the row ends when it should in any case.
+        // The timeout is rounded up to whole seconds. The row still expires on time.
         try (Statement statement = db.session.connection().createStatement()) {
             statement.execute("SET SESSION wait_timeout = " + Math.max(1, (leaseMillis + 999) / 1000));
         }

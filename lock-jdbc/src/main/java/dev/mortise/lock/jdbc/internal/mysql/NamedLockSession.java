@@ -11,8 +11,8 @@ import java.sql.Statement;
 /**
  * A session of MariaDB or MySQL that may hold a named lock.
  *
- * @param id what the server must call it at every statement
- * @param prepared whether the statements on the row are prepared in it
+ * @param id the connection id that the server must report for every statement
+ * @param prepared whether the session has prepared the row statements
  */
 record NamedLockSession(Session session, long id, boolean prepared) implements Session {
 
@@ -22,7 +22,7 @@ record NamedLockSession(Session session, long id, boolean prepared) implements S
                 ResultSet row = statement.executeQuery("SELECT CONNECTION_ID()")) {
             row.next();
             long id = row.getLong(1);
-            // It was announced in 32 bits.
+            // The handshake carries only 32 bits of the id.
             Long announced = Drivers.announcedId(connection);
             if (announced != null && announced.intValue() != (int) id) {
                 throw proxied();

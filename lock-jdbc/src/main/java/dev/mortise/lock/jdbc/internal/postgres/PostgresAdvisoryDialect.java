@@ -26,11 +26,11 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Advisory locks of PostgreSQL.
+ * Advisory locks on PostgreSQL.
  *
- * <p>Several statements go in one request, which is one transaction in auto-commit: each still sees what was committed
- * before it began, not before the request (READ COMMITTED), so that what follows a lock sees what the lock waited for.
- * Advisory locks of a session take no part in the transaction: they are there at once, and stay when it fails.
+ * <p>One request carries several statements, which form one transaction in auto-commit. Under READ COMMITTED each takes
+ * its own snapshot, so a statement after the lock sees what the previous holder committed. Session-level advisory locks
+ * are not transactional: they take effect at once, and remain if the transaction fails.
  */
 public final class PostgresAdvisoryDialect extends PostgresDialect implements AdvisoryDialect {
     public static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
@@ -42,12 +42,12 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     static final Guarantees NOT_DURABLE = AdvisoryDialect.guarantees(
             StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
-    /** How soon the server notices that who waits in its queue has gone, and lets the next one pass. */
+    /** Makes the server notice within 500 ms that a queued waiter has disconnected, so that the next can proceed. */
     private static final String CONNECTION_CHECK = ", set_config('client_connection_check_interval', '500', false)";
 
     /**
-     * For the rest of the request, so that the second statement acts only with the key. Where a proxy or a driver made two
-     * transactions of them it would be gone, and the second would not act.
+     * Tries the key and stores the result for this transaction, so that the second statement acts only with the key. If
+     * a proxy or driver splits the request into two transactions, the result is lost and the second does nothing.
      */
     private static final String TAKE =
             "SELECT set_config('mortise.key', pg_try_advisory_lock(?)::text, true)::boolean, pg_backend_pid(); ";
@@ -58,8 +58,8 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
             + " set_config('default_transaction_isolation', 'read committed', false)";
 
     /**
-     * The block keeps a timeout out of the server's log. The lock can be granted just as the timeout fires, so it is given up
-     * then. The settings carry the parameter in and the result out.
+     * Waits for the key. The DO block keeps a timeout out of the server's log, and unlocks after one, because the lock
+     * can be granted just as it fires. The setting {@code mortise.key} carries the parameter in and the result out.
      */
     private static final String AWAIT = "SELECT set_config('lock_timeout', ?, true),"
             + " set_config('statement_timeout', '0', true), pg_backend_pid(), set_config('mortise.key', ?, true);"
@@ -68,7 +68,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
             + " EXCEPTION WHEN lock_not_available THEN PERFORM pg_advisory_unlock_all(); END $$;"
             + " SELECT current_setting('mortise.key') = 'true'";
 
-    /** The wait of a role that may not use PL/pgSQL. */
+    /** The polling interval for a role that may not use PL/pgSQL. */
     private static final long POLL_MILLIS = 20;
 
     private static final String UNLOCK = "SELECT pg_advisory_unlock(?), pg_backend_pid()";
@@ -78,7 +78,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
                     + " WHERE k.pid = pg_backend_pid() AND k.locktype = 'advisory' AND k.granted AND k.objsubid = 1"
                     + " AND k.classid = ((q.key >> 32) & 4294967295)::oid AND k.objid = (q.key & 4294967295)::oid)";
 
-    /** In a pool that others use as well, a session may by chance be where it was. */
+    /** How often the proxy check compares process ids. A shared pool may return the same process by chance. */
     private static final int COMPARISONS = 20;
 
     private final Duration callTimeout;
@@ -86,13 +86,13 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     private final String take = TAKE + statements().acquireIf("current_setting('mortise.key', true) = 'true'");
     private final String release = statements().texts().release() + "; " + UNLOCK;
 
-    /** The server's processes that the open sessions are with, where a proxy is between. */
+    /** The server process ids of the open sessions, tracked only behind a proxy. */
     private final Set<Integer> processes = ConcurrentHashMap.newKeySet();
 
     private volatile boolean proxied;
     private volatile boolean mayRunBlocks = true;
 
-    /** Whether the server's system can tell it that a client has gone. */
+    /** Whether the server's operating system supports {@code client_connection_check_interval}. */
     private volatile boolean checksConnections = true;
 
     public PostgresAdvisoryDialect(ConnectionSource source, String schema, LockTable lockTable, Duration callTimeout) {
@@ -114,7 +114,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
         boolean kept = false;
         try {
             int announced = announcedProcess(session.connection());
-            // Once it is known that no proxy is between, the first statement finds out whether one has come.
+            // If no proxy was found before, skip the query: the session's first statement detects a new one.
             int process = reopening && !proxied ? announced : process(session.connection());
             if (!reopening) {
                 proxied = process != announced;
@@ -126,7 +126,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
                 if (!processes.add(process)) {
                     throw transactionPooling(null);
                 }
-                // A proxy without a reset query hands a session on with the keys that the one before left in it.
+                // A proxy without a reset query lends out a session with the keys that its previous client left.
                 try (Statement statement = session.connection().createStatement()) {
                     statement.execute("SELECT pg_advisory_unlock_all()");
                 }
@@ -149,8 +149,8 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     }
 
     /**
-     * Proves that a proxy does not lend the server's sessions out for a transaction each: while another client of it has a
-     * transaction open, this session is where it was, and the other one is elsewhere.
+     * Refuses a proxy that pools transactions. While a second connection has a transaction open, this session must stay
+     * on its server process, and the second must be on another.
      */
     private void requireOwnProcess(Session session, int process, long end) throws SQLException {
         Session other;
@@ -193,7 +193,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
                 e);
     }
 
-    /** A session, and the process of the server that it must be with at each statement. */
+    /** A session whose every statement must run in the same server process. */
     private final class PinnedSession implements Session {
         private final Session session;
         private final int process;
@@ -244,12 +244,12 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     @Override
     public void configure(PreparedConnection db, long leaseMillis) throws SQLException {
         String idle = String.valueOf(leaseMillis);
-        // Half of it, so that the server gives up, and says so, before we do.
+        // Allow half the call timeout, so that the server reports a lock timeout before the client times out.
         String waits = String.valueOf(Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout.toNanos() / 2)));
         String all = String.valueOf(Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis())));
         String sql = CONFIGURE;
         if (db.session.connection().getMetaData().getDatabaseMajorVersion() >= 17) {
-            // A wait in the queue is a transaction, too.
+            // A wait in the queue is a transaction, so transaction_timeout would end it.
             sql += ", set_config('transaction_timeout', '0', false)";
         }
         if (checksConnections) {
@@ -260,7 +260,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
                 if (!state(e).equals("22023")) {
                     throw e;
                 }
-                // Its system does not offer it.
+                // The server's operating system does not support the check.
                 checksConnections = false;
             }
         }

@@ -23,18 +23,18 @@ import java.util.Locale;
 import java.util.Set;
 import java.util.regex.Pattern;
 
-/** PostgreSQL, whose server's clock is the database's clock. */
+/** The dialect for PostgreSQL, which uses the server's clock. */
 public class PostgresDialect extends ServerDialect {
     public static final String DDL = "postgresql.sql";
 
-    /** With settings under which what was committed is on the disk. */
+    /** The guarantees if the server flushes each commit to disk. */
     public static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
             StoreEvent.STORE_RESTART);
 
-    /** Without: a crash of the server may bring a row back as it was some time before. */
+    /** The guarantees if commits are not durable, so that a crash may restore an older version of a row. */
     static final Guarantees NOT_DURABLE =
             RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
@@ -49,7 +49,6 @@ public class PostgresDialect extends ServerDialect {
     private final Guarantees whenDurable;
     private final Guarantees whenNotDurable;
 
-    /** The schema as it stands in a statement. */
     private final String quotedSchema;
 
     private final String table;
@@ -62,7 +61,7 @@ public class PostgresDialect extends ServerDialect {
         this(source, schema, lockTable, TABLE, GUARANTEES, NOT_DURABLE);
     }
 
-    /** The same for another strategy. */
+    /** The server's durability settings select which of the two guarantees is declared. */
     PostgresDialect(
             ConnectionSource source,
             String schema,
@@ -108,7 +107,7 @@ public class PostgresDialect extends ServerDialect {
         return "PostgreSQL";
     }
 
-    /** In one statement. */
+    /** Reads the server's settings and the table's state in one query. */
     @Override
     public final void probe(Connection connection, boolean reopening, long end) throws SQLException {
         boolean tableExists;
@@ -189,7 +188,7 @@ public class PostgresDialect extends ServerDialect {
         }
         try (PreparedStatement statement =
                 connection.prepareStatement(statements.texts().lookUp())) {
-            // No lock has this name; a table with other columns fails here.
+            // No lock has an empty name. The query fails if the table has other columns.
             statement.setString(1, "");
             statement.executeQuery().close();
         }
@@ -217,7 +216,9 @@ public class PostgresDialect extends ServerDialect {
         }
     }
 
-    /** The process that the other side named at connect: a proxy names none of the server's. Zero if unknown. */
+    /**
+     * Returns the process id from the handshake, or zero if unknown. A proxy announces an id that is not the server's.
+     */
     static int announcedProcess(Connection connection) {
         return Drivers.call(connection, Drivers.POSTGRES, "getBackendPID") instanceof Integer process ? process : 0;
     }
@@ -226,7 +227,7 @@ public class PostgresDialect extends ServerDialect {
         return announcedProcess(connection) != process;
     }
 
-    /** Eight clients may come here at the same moment: IF NOT EXISTS looks first, and can fail at the second. */
+    /** Creates the table, and retries after a race: IF NOT EXISTS can fail when several clients run it at once. */
     private void create(Connection connection, long end) throws SQLException {
         while (true) {
             try (Statement statement = connection.createStatement()) {

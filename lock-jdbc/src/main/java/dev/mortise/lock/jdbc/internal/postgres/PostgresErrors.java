@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 
 /** PostgreSQL's errors, by SQLSTATE. */
 final class PostgresErrors implements SqlErrors {
-    /** How {@code PreparedConnection} reports a cancelled wait for the standby. */
+    /** The SQLSTATE with which {@code PreparedConnection} reports a cancelled wait for the standby. */
     private static final String WARNING = "01000";
 
     private final String table;
@@ -24,8 +24,8 @@ final class PostgresErrors implements SqlErrors {
     @Override
     public boolean isBusy(SQLException e) {
         return switch (state(e)) {
-            // The server rolled the statement back: serialization failure, deadlock, lock timeout, cancelled (which a
-            // commit under way is not). Or it did not come to it: too many connections, starting, idle for too long.
+            // The server rolled the statement back (serialization failure, deadlock, lock timeout, cancellation before
+            // the commit), or never ran it (too many connections, server starting, idle session timeout).
             case "40001", "40P01", "55P03", "57014", "53300", "57P03", "57P05" -> true;
             default -> false;
         };
@@ -54,7 +54,8 @@ final class PostgresErrors implements SqlErrors {
         }
         String state = state(e);
         return switch (state.length() < 2 ? "" : state.substring(0, 2)) {
-            // Said by the server of a statement that it then rolled back. Not 40003, whose outcome it does not know.
+            // The server rolls a statement back after errors of these classes. In class 40, only 40003 has an unknown
+            // outcome.
             case "0A", "21", "22", "23", "25", "26", "28", "34", "3D", "3F", "42", "53", "54", "55" -> false;
             case "40" -> state.equals("40003");
             default -> !isBusy(e);

@@ -24,12 +24,15 @@ import org.jspecify.annotations.Nullable;
  */
 final class PostgresSession extends ServerSession {
     /**
-     * Lasts for the request's implicit transaction. If the driver splits the request, the statement runs under the
-     * session's isolation, which is safe but causes retries.
+     * Sets the isolation for the request's implicit transaction. If the driver splits the request, the statement runs
+     * under the session's isolation, which is safe but causes retries.
      */
     private static final String READ_COMMITTED = "SET transaction_isolation = 'read committed'; ";
 
-    /** A proxy forwards a cancel request only while the connection is open. */
+    /**
+     * How long the connection stays open after a cancel request, because a proxy forwards one only for an open
+     * connection.
+     */
     private static final long CANCEL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     private static final ScheduledThreadPoolExecutor TIMER =
@@ -44,7 +47,10 @@ final class PostgresSession extends ServerSession {
     private final ConnectionSource source;
     private final boolean isolate;
 
-    /** Unlike the driver's connection and statements, this can send a cancel request after the socket has closed. */
+    /**
+     * The driver's query executor. Unlike its connection and statements, it can send a cancel request after the socket
+     * has closed.
+     */
     private final @Nullable Object executor;
 
     private long cancelAfter = Long.MAX_VALUE;
@@ -99,7 +105,7 @@ final class PostgresSession extends ServerSession {
         cancel();
     }
 
-    /** On a new thread, because it opens a connection to a server that may be silent. */
+    /** Sends a cancel request on a new thread, because that opens a connection to a server that may not respond. */
     private void cancel() {
         Threads.start(
                 "mortise-jdbc-cancel",
@@ -110,7 +116,7 @@ final class PostgresSession extends ServerSession {
     @Override
     public void requireNoTransaction() throws SQLException {
         try {
-            // Changes nothing, and fails inside of a transaction.
+            // This call changes nothing, but fails inside a transaction.
             connection.setReadOnly(connection.isReadOnly());
         } catch (SQLException e) {
             if (!SqlErrors.state(e).equals("25001")) {

@@ -15,15 +15,16 @@ import java.util.List;
 /** PostgreSQL's statements for one lock table. */
 public final class PostgresStatements implements LockStatements {
     /**
-     * Not now(), which is the time of the transaction's start, before it waited for a row. Rounded down.
+     * The clock in milliseconds, rounded down. The function now() would give the transaction's start, before any wait
+     * for a row.
      */
     private static final String NOW = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
 
     private static final String MICROS = "floor(extract(epoch FROM clock_timestamp()) * 1000000)::bigint";
 
     /**
-     * In the statement, so that it costs no round trip and ends with it, whatever the role, the database or a pool have
-     * set. It is evaluated before the row is waited for.
+     * Sets the lock timeout inside a statement, before it waits for the row. That costs no round trip, overrides the
+     * settings of the role, database and pool, and leaves nothing to restore.
      */
     static final String WAITS = "set_config('lock_timeout', ?, true)";
 
@@ -48,13 +49,13 @@ public final class PostgresStatements implements LockStatements {
         this.table = table;
         this.strategy = strategy;
         knownRow = StoredLayout.isLockRow("l.");
-        // Who would lose does not get as far as the row: locking it would be a write, with a commit on the disk.
+        // NOT EXISTS stops a losing acquire before it locks the row, which would be a write and a flush to disk.
         String acquire = acquireIf("NOT EXISTS (SELECT 1 FROM " + table
                 + " l WHERE l.name = q.name AND l.owner <> q.owner" + " AND l.until_ms > " + NOW + ")");
         String lookUp = "SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - (" + NOW + ") FROM "
                 + table + " l WHERE l.name = ?";
-        // Judged by the row as it was locked, not as the statement's snapshot has it. A row that the snapshot has with
-        // this owner and token, and that was not to be locked, is unknown.
+        // The expiry is tested on the locked row, not on the statement's snapshot. A claim whose row matches in the
+        // snapshot but could not be locked is omitted, because its state is unknown.
         renew = "WITH asked AS MATERIALIZED (SELECT a.name, a.owner, a.token, " + DURABLE + " AS durable"
                 + " FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, token)),"
                 + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM asked a JOIN " + table + " l"
@@ -69,11 +70,11 @@ public final class PostgresStatements implements LockStatements {
                 + " WHERE l.name IS NULL OR m.name IS NOT NULL";
         String release = "UPDATE " + table + " l SET owner = NULL"
                 + " FROM (SELECT ?::text AS name, ?::text AS owner, " + WAITS + " AS waits,"
-                // A release that a crash undoes is a lease that ends by itself: not worth a wait for the disk.
+                // A release need not wait for the disk: if a crash undoes it, the lease expires.
                 + " set_config('synchronous_commit', 'off', true) AS soon) q"
                 + " WHERE l.name = q.name AND l.owner = q.owner AND " + knownRow
                 + " RETURNING CASE WHEN l.until_ms > " + NOW + " THEN 1 ELSE 0 END";
-        // Locked first and judged then: an UPDATE alone judges before it waits, and again only if the row was changed.
+        // Lock the row before testing it. A plain UPDATE tests before it waits, and again only if the row changed.
         String adopt =
                 "WITH q AS MATERIALIZED (SELECT ?::text AS name, ?::text AS held, ?::bigint AS token, ?::text AS heir,"
                         + " ?::bigint AS lease, " + WAITS + " AS waits, " + DURABLE + " AS durable),"
@@ -103,7 +104,7 @@ public final class PostgresStatements implements LockStatements {
                 Listing.of(table, NOW, "?"));
     }
 
-    /** {@link StatementTexts#acquire} that gets as far as the row only where this holds. */
+    /** Returns a variant of {@link StatementTexts#acquire} that touches the row only if the condition holds. */
     String acquireIf(String condition) {
         return "INSERT INTO " + table + " AS l (name, format, strategy, token, owner, lease_ms, until_ms)"
                 + " SELECT q.name, " + FORMAT + ", '" + strategy + "', " + MICROS + ", q.owner, q.lease, "
@@ -143,7 +144,7 @@ public final class PostgresStatements implements LockStatements {
 
     @Override
     public int maxBatchSize() {
-        // One request that the system's buffers take, so that a server that reads nothing cannot make the sender wait.
+        // The request must fit in the socket buffers, so that a server that stops reading cannot block the sender.
         return 1024;
     }
 }

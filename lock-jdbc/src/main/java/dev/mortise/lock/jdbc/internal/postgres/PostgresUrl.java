@@ -22,7 +22,7 @@ import java.util.Set;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
-/** Connections of our own to the server of a JDBC URL, with settings of our own. */
+/** Opens and configures connections to the PostgreSQL server of a JDBC URL. */
 public final class PostgresUrl implements ConnectionSource {
     private static final String PREFIX = "jdbc:postgresql:";
 
@@ -37,7 +37,7 @@ public final class PostgresUrl implements ConnectionSource {
     private final int hosts;
     private volatile @Nullable Properties given;
 
-    /** PgBouncer refuses them unless it is configured to ignore them. */
+    /** Whether to send settings as startup options. PgBouncer refuses them unless it is configured to ignore them. */
     private volatile boolean startupOptions = true;
 
     public PostgresUrl(StoreUri uri, Duration callTimeout) {
@@ -53,7 +53,7 @@ public final class PostgresUrl implements ConnectionSource {
         this.callTimeout = callTimeout;
         hosts = JdbcUrls.countHosts(url);
         if (url.indexOf('@') >= 0) {
-            // The driver takes what is before it for a part of the host's name, and shows it.
+            // The driver would treat the login as part of the host name, and show it in errors.
             throw new IllegalArgumentException(
                     "a URL of PostgreSQL must not have user and password before its host: use the options"
                             + " user and password");
@@ -70,7 +70,7 @@ public final class PostgresUrl implements ConnectionSource {
         return true;
     }
 
-    /** The driver tries a silent host twice: with TLS and without. */
+    /** The driver tries an unresponsive host twice: with TLS and without. */
     @Override
     public Duration connectTime() {
         long own = JdbcUrls.number(query, "connectTimeout");
@@ -91,7 +91,7 @@ public final class PostgresUrl implements ConnectionSource {
         Driver driver = Drivers.find("org.postgresql.", PREFIX, "PostgreSQL", "org.postgresql:postgresql");
         Properties properties = properties(driver, withOptions);
         if (!driver.acceptsURL(url)) {
-            // It would show the URL.
+            // The driver's own error would show the URL.
             throw new IllegalArgumentException(
                     "the JDBC URL cannot be read; expected jdbc:postgresql://host:port/database?option=value");
         }
@@ -109,7 +109,8 @@ public final class PostgresUrl implements ConnectionSource {
     }
 
     private static SQLException explainFailure(SQLException e) {
-        // The server names the user, the driver's own words may as well: neither they nor the cause are passed on.
+        // The server's and the driver's messages may contain the user name, so neither they nor the cause are passed
+        // on.
         return switch (SqlErrors.state(e)) {
             case "28P01" ->
                 new Refusal(
@@ -129,7 +130,10 @@ public final class PostgresUrl implements ConnectionSource {
         };
     }
 
-    /** The driver says in few cases by a state of its own that it was TLS; its words are in the language of the place. */
+    /**
+     * Recognizes TLS failures, mostly by their causes: few have their own SQLSTATE, and the driver's messages are
+     * localized.
+     */
     private static SQLException explainTlsFailure(SQLException e) {
         boolean handshake = false;
         for (Throwable each = e.getCause(); each != null; each = each.getCause()) {
@@ -194,20 +198,20 @@ public final class PostgresUrl implements ConnectionSource {
         JdbcUrls.setLogin(properties, "password", uri.currentSecret("password").orElse(null));
         properties.putIfAbsent("ApplicationName", "mortise");
         properties.putIfAbsent("tcpKeepAlive", "true");
-        // A request of the largest size goes into the system's buffer at once, also when the server reads nothing: a
-        // read can be limited, a write cannot.
+        // The largest request must fit in the send buffer even if the server stops reading, because socket writes have
+        // no timeout.
         properties.putIfAbsent("sendBufferSize", "1048576");
         if (hosts > 1) {
             properties.putIfAbsent("targetServerType", "primary");
         }
-        // Both limit only the login: each call sets its own network timeout.
+        // Both timeouts limit only the login. Each call sets its own network timeout.
         properties.putIfAbsent("connectTimeout", String.valueOf(hostSeconds()));
         properties.setProperty("socketTimeout", String.valueOf(hostSeconds()));
         properties.setProperty("readOnly", "false");
         properties.setProperty("autosave", "never");
         // With other values the driver sends the statements of one request as separate transactions.
         properties.setProperty("stringtype", "varchar");
-        // With forced binary transfer it misreads their results.
+        // A threshold of -1 forces binary transfer, with which the driver misreads the results of such requests.
         properties.replace("prepareThreshold", "-1", "1");
         if (advisory) {
             properties.setProperty("preferQueryMode", "extended");
@@ -216,8 +220,9 @@ public final class PostgresUrl implements ConnectionSource {
         if (!withOptions) {
             return properties;
         }
-        // With the connection, so that there is no round trip, no moment without, and nothing left in a proxy's pool.
-        // Above the role's and the database's own. The server gives a statement up before we do.
+        // Startup options cost no round trip, apply from the first statement, leave nothing in a proxy's pool, and
+        // override the role's and the database's settings. The timeouts make the server end a statement before the
+        // client does.
         String settings = "-c default_transaction_isolation=read\\ committed"
                 + " -c lock_timeout=" + TableConnections.LONGEST_WAIT + " -c statement_timeout="
                 + Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));

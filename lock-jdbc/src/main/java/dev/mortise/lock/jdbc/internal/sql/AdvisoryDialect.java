@@ -15,26 +15,29 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What {@code AdvisoryBackend} needs of a database beside the statements on a row: locks that a session has until it
- * gives them up or ends, here called keys.
+ * The advisory locks that {@code AdvisoryBackend} needs besides the row statements. Such a lock is called a key, and a
+ * session holds it until it unlocks or ends.
  *
- * <p>An exception of any of these methods leaves it open whether the session has the key; the session is then closed.
+ * <p>If any of these methods throws, it is unknown whether the session has the key, so the session is closed.
  */
 public interface AdvisoryDialect extends Dialect {
 
-    /** The key of this name, as {@link StoredLayout} has it: the same in every client of this table, and for ever. */
+    /**
+     * Returns the key of a name encoded by {@link StoredLayout}. All clients of this table, of every version, must
+     * derive the same key.
+     */
     Object key(String name);
 
     /**
-     * Makes the server end this session when it hears nothing of it for this long, and sets whatever else must not be as
-     * the role or the database has it. Committed before anything is locked, because a setting goes with the statement
-     * that fails, and the key stays.
+     * Makes the server end this session after it has been idle for the lease, and overrides unsuitable settings of the
+     * role or database. This must commit before any key is taken, because a failing statement undoes its settings but
+     * keeps the key.
      */
     void configure(PreparedConnection db, long leaseMillis) throws SQLException;
 
     /**
-     * Takes the key if nobody has it, without waiting, and only then tries {@link #acquireWithKey}: judged by what is in
-     * the row after the key was had, and committed.
+     * Takes the key if it is free, without waiting. If that succeeds, runs {@link #acquireWithKey} on the row as it is
+     * after the key was taken, and commits.
      */
     TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis) throws SQLException;
 
@@ -42,39 +45,35 @@ public interface AdvisoryDialect extends Dialect {
     record TakeResult(boolean hasKey, @Nullable Long token) {}
 
     /**
-     * {@link StatementTexts#acquire} for a session that has the key. It waits for the row if somebody is about to change it, as who gave
-     * the key up a moment before the commit of his release.
+     * Returns the variant of {@link StatementTexts#acquire} for a session that has the key. It waits for a locked row,
+     * because the previous holder unlocks the key just before its release commits.
      */
     String acquireWithKey(PreparedConnection db);
 
-    /** Takes the key if nobody has it, without waiting. */
+    /** Takes the key if it is free, without waiting. */
     boolean tryLock(PreparedConnection db, Object key) throws SQLException;
 
     /** Waits in the server's queue. Returns false only if the session certainly does not have the key. */
     boolean await(PreparedConnection db, Object key, long millis) throws SQLException;
 
-    /** The shortest wait that the server can do, and that is worth a request. */
+    /** The shortest wait that the server supports and that is worth a request. */
     default Duration shortestWait() {
         return Duration.ofMillis(10);
     }
 
-    /** Gives the key up. False if the session did not have it. */
+    /** Unlocks the key. Returns false if the session did not have it. */
     boolean unlock(PreparedConnection db, Object key) throws SQLException;
 
-    /** {@link StatementTexts#release}, and then {@link #unlock}. */
+    /** Runs {@link StatementTexts#release} and then unlocks the key, in one request. */
     ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException;
 
-    /** Whether the claim was live, and whether the session had the key, and has nothing now. */
+    /** Whether the claim was live, and whether the session had the key and has unlocked it. */
     record ReleaseResult(boolean live, boolean unlocked) {}
 
-    /**
-     * {@link LockStatements#renew} for one grant over the session that took the key, and whether it has it still.
-     *
-     * @return the lease in milliseconds: empty if nothing is known of the claim, 0 if it has ended
-     */
+    /** Renews one grant over the session that took the key, and checks that the session still has the key. */
     RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException;
 
-    /** Renews one row without regard to the key. Returns what {@link Kept#lease} would. */
+    /** Renews one row without regard to the key. Returns a value as in {@link RenewalResult#lease}. */
     default long renewRow(PreparedConnection db, Grant grant) throws SQLException {
         List<Long> leases = statements().renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
         if (!leases.isEmpty()) {
@@ -84,12 +83,20 @@ public interface AdvisoryDialect extends Dialect {
         return endedQuery != null && !db.query(endedQuery, row -> true).isEmpty() ? 0 : RenewalResult.UNKNOWN;
     }
 
-    /** A lease in milliseconds, 0 if the claim has ended, or less if nothing is known; and whether the key is there. */
+    /**
+     * The result of renewing one grant.
+     *
+     * @param lease the lease in milliseconds, 0 if the claim has ended, or {@link #UNKNOWN}
+     * @param hasKey whether the session still has the key
+     */
     record RenewalResult(long lease, boolean hasKey) {
         public static final long UNKNOWN = -1;
     }
 
-    /** A key of 64 bits for a name in this table. Its derivation is frozen: others would exclude nobody. */
+    /**
+     * Returns a 64-bit key for a name in this table. The derivation must never change, or clients would wait in
+     * different queues.
+     */
     static long hash(String schema, String table, String name) {
         try {
             byte[] digest = MessageDigest.getInstance("SHA-256")
@@ -100,9 +107,9 @@ public interface AdvisoryDialect extends Dialect {
         }
     }
 
-    /** What the strategy promises, beside these events that exclusion survives. */
+    /** Returns the guarantees of strategy {@code advisory}, given the events that exclusion survives. */
     static Guarantees guarantees(StoreEvent... exclusionSurvives) {
-        // The servers count idle milliseconds in 31 bits.
+        // The server's idle timeout is a 31-bit number of milliseconds.
         return RowGuarantees.of(Duration.ofDays(24), exclusionSurvives);
     }
 }

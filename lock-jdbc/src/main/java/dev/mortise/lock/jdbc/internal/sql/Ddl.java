@@ -14,7 +14,7 @@ public final class Ddl {
 
     private Ddl() {}
 
-    /** The statement that makes {@code table}, from the DDL that is shipped as {@code resource}. */
+    /** Returns the statement that creates {@code table}, from the bundled file {@code resource}. */
     public static String createTable(String resource, String table) {
         try (InputStream in = Objects.requireNonNull(Ddl.class.getResourceAsStream(FOLDER + resource), resource)) {
             String text = new String(in.readAllBytes(), StandardCharsets.UTF_8).replaceAll("(?m)--.*$", "");

@@ -7,14 +7,14 @@ import dev.mortise.lock.spi.Guarantees;
 /** One database: how to connect to it, what it guarantees, its errors and its statements. */
 public interface Dialect extends SessionFactory {
 
-    /** The store as people know it, without secrets. */
+    /** Returns the store's name for messages, without secrets. */
     String store();
 
-    /** Constant from the first {@link #open} on. */
+    /** Returns the guarantees, which do not change after the first {@link #open}. */
     Guarantees guarantees();
 
     SqlErrors errors();
 
-    /** Available from the first {@link #open} on, and constant from then. */
+    /** Returns the statements, which are available after the first {@link #open} and do not change. */
     LockStatements statements();
 }

@@ -13,7 +13,7 @@ import java.util.NoSuchElementException;
 public final class Failures {
     private Failures() {}
 
-    /** A failed statement or connection attempt. */
+    /** Returns the exception for a failed statement or connection attempt. */
     public static LockStoreException of(Dialect dialect, String operation, SQLException error, boolean effect) {
         SqlErrors errors = dialect.errors();
         StoreFailure failure = isTransient(errors, error)

@@ -8,7 +8,8 @@ import java.util.Map;
 /**
  * The query for the held locks with a prefix. It compares a range of names, so no character of the prefix is special.
  *
- * @param query in: the first name, the exclusive end, the limit. Out: as {@link StatementTexts#lookUp}, then the name
+ * @param query takes the first name, the exclusive end and the limit. Returns the columns of
+ *     {@link StatementTexts#lookUp}, then the name
  */
 public record Listing(String query) {
     /**

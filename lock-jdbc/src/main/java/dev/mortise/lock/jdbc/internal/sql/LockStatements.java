@@ -10,25 +10,28 @@ import org.jspecify.annotations.Nullable;
 /**
  * Runs the statements that read and change the row of a lock in one database.
  *
- * <p>Every statement is complete in itself and runs in auto-commit. It judges and counts by the database's clock, read
- * by itself after it has got its locks; its parameters come in the order given here, and its answers are columns in the
- * order given here. A claim's end is rounded up, so that it never comes before {@code since + lease}.
+ * <p>Every statement is self-contained and runs in auto-commit. It reads the database's clock itself, after it has
+ * locked the row (H2 reads it earlier). Its parameters and result columns have the documented order. A claim's expiry
+ * is rounded up, so that it is never before {@code since + lease}.
  */
 public interface LockStatements {
     StatementTexts texts();
 
     /**
-     * Whether acquire, release, adopt and clamp take one parameter more, as the last:
-     * how long they may wait for somebody else's lock, in milliseconds as text.
+     * Whether acquire, release, adopt and clamp take an extra last parameter: the lock timeout in milliseconds, as
+     * text.
      */
     boolean limitsWaits();
 
-    /** The parameters of {@link StatementTexts#acquire}, in its order: of name, owner and lease. */
+    /** Arranges name, owner and lease as the parameters of {@link StatementTexts#acquire}. */
     default Object[] acquireParameters(String name, String owner, long lease) {
         return new Object[] {name, owner, lease};
     }
 
-    /** {@link StatementTexts#acquire} for a name that is probably free: it need not mind waiting for somebody who has it. */
+    /**
+     * Returns a variant of {@link StatementTexts#acquire} for a name that is probably free. It may wait for the row
+     * even if the name is held.
+     */
     default String acquireAtOnce() {
         return texts().acquire();
     }
@@ -36,12 +39,12 @@ public interface LockStatements {
     /** Runs a variant of {@link StatementTexts#acquire}, and returns the token if the owner has the row. */
     default @Nullable Long acquire(PreparedConnection db, String sql, String name, String owner, long lease)
             throws SQLException {
-        // Tokens are positive: 0 stands for NULL.
+        // Tokens are positive, so 0 stands for NULL.
         List<Long> tokens = db.change(sql, r -> r.getLong(1), acquireParameters(name, owner, lease));
         return tokens.isEmpty() || tokens.get(0) == 0 ? null : tokens.get(0);
     }
 
-    /** {@link StatementTexts#adopt}; the token if the heir has the row. */
+    /** Runs {@link StatementTexts#adopt}, and returns the token if the heir has the row. */
     default @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long lease)
             throws SQLException {
         List<Long> tokens =
@@ -49,7 +52,7 @@ public interface LockStatements {
         return tokens.isEmpty() ? null : tokens.get(0);
     }
 
-    /** {@link StatementTexts#clamp}. */
+    /** Runs {@link StatementTexts#clamp}. */
     default void clamp(PreparedConnection db, String name, String owner) throws SQLException {
         db.change(texts().clamp(), r -> true, name, owner);
     }
@@ -60,26 +63,26 @@ public interface LockStatements {
         return db.query(renew(grants), reader);
     }
 
-    /** {@link StatementTexts#release}; true if the claim was live. */
+    /** Runs {@link StatementTexts#release}, and returns whether the claim was live. */
     default boolean release(PreparedConnection db, String name, String owner) throws SQLException {
         return db.change(texts().release(), r -> r.getInt(1) == 1, name, owner).contains(true);
     }
 
     /**
-     * Starts the leases of live claims anew, each for its own length. Out: name, owner, token, and the lease, or NULL if
-     * the claim has ended.
+     * Returns the statement that restarts the leases of live claims, each for its own length. Its columns are name,
+     * owner, token and lease; the lease is NULL if the claim has ended.
      */
     Query renew(List<Grant> grants);
 
     /**
-     * Whether a claim that {@link #renew} says nothing of has ended. If not, somebody else has its row locked, and nothing
-     * is known of it.
+     * Whether a claim that is missing from the result of {@link #renew} has ended. If false, another transaction may
+     * have locked its row, and its state is unknown.
      */
     boolean omitsEndedClaims();
 
     /**
-     * Which of the claims that {@link #renew} says nothing of have ended, where only another statement can tell. Out: as
-     * that.
+     * Returns a query for the ended claims among those that {@link #renew} omitted, with the same columns. Returns null
+     * if the database needs no such query.
      */
     default @Nullable Query ended(List<Grant> grants) {
         return null;

@@ -11,7 +11,7 @@ import dev.mortise.lock.spi.StoreUri;
  * @param name a plain SQL identifier, whose case each database treats as it does without quotes
  */
 public record LockTable(String name, boolean create) {
-    /** As in the shipped DDL. */
+    /** The table's name in the bundled DDL. */
     public static final String DEFAULT_NAME = "mortise_lock";
 
     public static final Option<String> NAME =

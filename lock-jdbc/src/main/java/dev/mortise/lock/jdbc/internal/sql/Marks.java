@@ -13,12 +13,12 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The statements on marks, which are the same on every database. A mark is a row of the lock table with the value in
- * {@code token}. It has an owner and never expires, so no cleanup takes it for an unused lock.
+ * {@code token}. It has an owner and never expires, so no cleanup mistakes it for an unused lock.
  *
- * @param raise in: the new value, owner, name, owner, the largest value to replace
- * @param read in: name. Out: format, strategy, owner, value
- * @param insert in: name, value, owner
- * @param confirm rewrites this owner's mark unchanged. In: name, owner
+ * @param raise takes the new value, owner, name, owner, and the largest value to replace
+ * @param read takes the name, and returns format, strategy, owner and value
+ * @param insert takes name, value and owner
+ * @param confirm rewrites this owner's mark unchanged. Takes name and owner
  */
 public record Marks(String raise, String read, String insert, String confirm) {
     private static final String STRATEGY = "mark";

@@ -6,7 +6,7 @@ import java.util.List;
 
 /** The options and checks that the providers share. */
 public final class ProviderOptions {
-    /** For claims without a key: two for acquires, one for renewals, one for releases and lookups. */
+    /** The sessions for claims without a key: two for acquires, one for renewals, and one for releases and lookups. */
     public static final int ROW_SESSIONS = 4;
 
     public static final Option<String> STRATEGY = Option.choice(

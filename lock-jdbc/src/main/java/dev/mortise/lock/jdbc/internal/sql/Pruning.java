@@ -6,8 +6,8 @@ import java.time.Duration;
  * The statements that delete the rows of unused names. A new row's token is the clock in microseconds, so a row whose
  * token is far below the clock is not needed to make tokens grow.
  *
- * @param boundary in: a name. Out: the name one page behind it, if there is one
- * @param delete in: the names after one and up to another, and the least age in milliseconds
+ * @param boundary takes a name, and returns the name one page after it, if there is one
+ * @param delete takes the exclusive start and inclusive end of a range of names, and the minimum age in milliseconds
  */
 public record Pruning(String boundary, String delete) {
     /** Rows per statement, so that none keeps rows locked for long. */

@@ -7,14 +7,14 @@ import java.sql.SQLException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** A name's row, as {@link StatementTexts#lookUp} answers it. */
+/** A name's row, as {@link StatementTexts#lookUp} returns it. */
 public final class Row {
     private final int format;
     private final @Nullable String strategy;
     public final @Nullable String owner;
     final long token;
 
-    /** In milliseconds, as is what is left of it. */
+    /** The lease in milliseconds. {@link #remaining} has the same unit. */
     public final long lease;
 
     public final long remaining;

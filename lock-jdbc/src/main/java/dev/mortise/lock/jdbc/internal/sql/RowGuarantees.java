@@ -10,7 +10,7 @@ import java.time.Duration;
 public final class RowGuarantees {
     private RowGuarantees() {}
 
-    /** What the strategy promises on every database, beside these events that exclusion survives. */
+    /** Returns the guarantees of strategy {@code table}, given the events that exclusion survives. */
     public static Guarantees of(StoreEvent... exclusionSurvives) {
         return of(Duration.ofDays(365), exclusionSurvives);
     }
@@ -18,10 +18,11 @@ public final class RowGuarantees {
     /** The row decides in both strategies, so they differ only in the longest lease. */
     static Guarantees of(Duration longestLease, StoreEvent... exclusionSurvives) {
         return Guarantees.builder(Consistency.DATABASE)
-                // Never a clock step (a lease ends by the wall clock), nor the loss of the table.
+                // Exclusion never survives a clock step, because leases expire by the wall clock, or the loss of the
+                // table.
                 .exclusionSurvives(exclusionSurvives)
-                // A new token is larger than the row's and not below the clock's microseconds: it takes the loss of the
-                // row, and a clock set back by more than that row's age, to see a token again.
+                // A new token exceeds the row's and is at least the clock in microseconds. A token repeats only if the
+                // row is lost and the clock is set back by more than the row's age.
                 .tokensSurvive(
                         StoreEvent.RELEASE_AND_EXPIRY,
                         StoreEvent.CLIENT_CRASH,
@@ -30,8 +31,8 @@ public final class RowGuarantees {
                         StoreEvent.RESTART_WITHOUT_DATA,
                         StoreEvent.STORE_CLOCK_STEP)
                 .leases(Duration.ofMillis(100), longestLease, Duration.ofMillis(1))
-                // The row ends at the very millisecond. What is added is the way from the arrival of a request to the
-                // reading of the clock inside its statement: microseconds, and a pause of the machine.
+                // The row expires on the millisecond. The margin covers the time from a request's arrival until its
+                // statement reads the clock: microseconds, unless the machine pauses.
                 .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0
                         ? Duration.ofMillis(150)
                         : lease.plusMillis(50))
@@ -42,7 +43,7 @@ public final class RowGuarantees {
                 .build();
     }
 
-    /** The claim's lease in whole milliseconds, rounded up and raised to the shortest. */
+    /** Returns the claim's lease in milliseconds, rounded up, and at least the shortest lease. */
     public static long leaseMillis(Guarantees g, Claim claim) {
         if (claim.lease().compareTo(g.longestLease()) > 0) {
             throw new IllegalArgumentException("lease must be at most " + g.longestLease() + ": " + claim.lease());

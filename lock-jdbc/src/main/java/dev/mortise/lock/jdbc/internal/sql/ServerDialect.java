@@ -13,7 +13,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** What databases with sessions have in common, of which many are open at once. */
+/** The base of the dialects that use several sessions at once, which is all but SQLite's. */
 public abstract class ServerDialect implements Dialect {
 
     /** The server is not the product of this dialect. */
@@ -64,16 +64,16 @@ public abstract class ServerDialect implements Dialect {
         return source.connectTime();
     }
 
-    /** The session in which a new connection is used. */
+    /** Wraps a connection in a session. */
     public abstract ServerSession session(Connection connection);
 
     /** The product, as {@link Drivers#product} names it. */
     public abstract String product();
 
     /**
-     * Finds out whether this server can keep what is promised.
+     * Checks that the server supports the guarantees, and that the table is usable.
      *
-     * @param end when it must have, on {@link System#nanoTime}
+     * @param end the {@link System#nanoTime} by which the checks must finish
      */
     public abstract void probe(Connection connection, boolean reopening, long end) throws SQLException;
 

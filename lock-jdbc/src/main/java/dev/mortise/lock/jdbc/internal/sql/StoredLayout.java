@@ -21,7 +21,7 @@ public final class StoredLayout {
     /** The smallest encoded name. */
     static final String FIRST = "!";
 
-    /** Sorts behind every encoded name, because those are printable ASCII. */
+    /** Sorts after every encoded name, because those are printable ASCII. */
     static final String END = "\u007f";
 
     /** Encoding can triple a name, and the column has 1,536 characters. */

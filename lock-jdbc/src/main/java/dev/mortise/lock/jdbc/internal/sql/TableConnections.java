@@ -25,21 +25,24 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TableConnections {
     /**
-     * Sleeps before the next try to write: SQLite has no queue for its write lock, so whoever asks more often gets it
-     * sooner. Short at first, because others mostly keep it for one commit.
+     * The first delay before a write is retried. It is short, because the lock is usually held for one commit, and
+     * SQLite has no queue for its write lock, so frequent retries win.
      */
     private static final long FIRST_SLEEP = TimeUnit.MICROSECONDS.toNanos(200);
 
     private static final long LONGEST_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
 
-    /** To connect takes longer than to write, and is in the way of others who connect: so these are longer, too. */
+    /**
+     * The first delay before a connect is retried. It is longer, because connecting is slower than writing, and
+     * obstructs other clients that connect.
+     */
     private static final long FIRST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
 
     private static final long LONGEST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(200);
 
     /**
-     * How long a statement may wait inside of the database for somebody else's lock, in milliseconds, before it is tried
-     * again: so that an interrupt, a close and the end of the patience are noticed, and the session is free for others.
+     * How long a statement may wait for a lock in the database before it is retried, in milliseconds. Between attempts
+     * the call notices an interrupt, a close or its deadline, and frees the session for others.
      */
     public static final long LONGEST_WAIT = 250;
 
@@ -52,7 +55,7 @@ public final class TableConnections {
     private final BackendContext context;
     private final SessionSource source;
 
-    /** Uses at most so many sessions at once: one, or at least three. */
+    /** Uses at most {@code sessions} sessions at once, which must be one, or at least three. */
     public TableConnections(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
         this.dialect = dialect;
         this.context = context;
@@ -63,7 +66,7 @@ public final class TableConnections {
         others = sessions == 1 ? acquires : new Lane(reserved);
     }
 
-    /** Connects, so that what is wrong with the database is found out now. Waits for a driver that tries several hosts. */
+    /** Connects, so that a misconfigured database fails here. Allows time for a driver that tries several hosts. */
     public void open() {
         Deadline search = Deadline.after(dialect.connectTime());
         while (true) {
@@ -95,7 +98,7 @@ public final class TableConnections {
         return uninterrupted(call -> send(operation, effect, call, work));
     }
 
-    /** As the last part of a call, of which this much is left. */
+    /** Runs the work as the last part of a call that has the time {@code left}. */
     public <T> T uninterrupted(Duration left, String operation, Effect effect, Work<T> work) {
         return uninterrupted(others, left, call -> send(operation, effect, call, work));
     }
@@ -108,7 +111,7 @@ public final class TableConnections {
         }
     }
 
-    /** A row of our format, or null if the name has none. */
+    /** Returns the name's row, or null if it has none. Refuses a row of an unknown format or strategy. */
     public @Nullable Row lookUp(String operation, String name, Call call) throws InterruptedException {
         List<Row> rows = send(
                 operation,
@@ -118,7 +121,10 @@ public final class TableConnections {
         return StoredLayout.knownRow(rows, dialect.store(), operation);
     }
 
-    /** Does the work in its turn, again and again while the database is busy with others, until the wait is over. */
+    /**
+     * Runs the work when the call's lane has a free session, and retries while the database is busy, until the
+     * deadline.
+     */
     public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP;
         long openingSleep = FIRST_OPENING_SLEEP;
@@ -145,7 +151,7 @@ public final class TableConnections {
                 call.lane.turns.release();
             }
             long delay = busy.opening ? openingSleep : sleep;
-            // Between a half and one and a half, so that clients do not march in step.
+            // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
             long least = Math.min(
                     dialect.errors().minRetryNanos(), context.callTimeout().toNanos() / 2);
             if (limit(call) <= least || call.deadline.isOver()) {
@@ -170,19 +176,19 @@ public final class TableConnections {
             }
             db = source.borrow(limit(call));
             db.session.limit(limit(call));
-            // Half of what is left: the database gives a wait up, and says so, before we do.
+            // Allow half the remaining time, so that the database reports a lock timeout before the client times out.
             db.lockWaitMillis = dialect.statements().limitsWaits()
                     ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
                     : 0;
             sent = true;
             T answer;
             try {
-                // Before the send, and anew for every one: the lease counts from the request that started it.
+                // Read the ticker before each attempt, because the lease counts from the request that started it.
                 PreparedConnection using = db;
                 answer = using.session.run(() -> work.on(using, context.nanoTime()));
             } catch (SQLException e) {
                 if (dialect.errors().isBusy(e)) {
-                    // A store that has been moved away can be busy for ever.
+                    // An SQLite file that was moved away can stay busy forever.
                     db.session.requireSameStore();
                 }
                 throw e;
@@ -244,7 +250,7 @@ public final class TableConnections {
         T run(Call call) throws InterruptedException;
     }
 
-    /** The calls that share some of the sessions. Fair, so that nobody is overtaken for ever. */
+    /** A share of the sessions, reserved for one kind of call. Its semaphore is fair, so that no call starves. */
     static final class Lane {
         private final int width;
         private final Semaphore turns;
@@ -256,7 +262,7 @@ public final class TableConnections {
     }
 
     public enum Effect {
-        /** Reads, or writes what needs no undoing. */
+        /** A read, or a write that never needs an undo. */
         NONE,
         WRITE
     }
@@ -268,7 +274,9 @@ public final class TableConnections {
         T on(PreparedConnection db, long since) throws SQLException;
     }
 
-    /** Somebody else's write is in the way. Without a stack: it is made often, and caught at once. */
+    /**
+     * Signals that the attempt should be retried. It has no stack trace, because it is thrown often and caught at once.
+     */
     private static final class Busy extends Exception {
         private static final long serialVersionUID = 1;
 

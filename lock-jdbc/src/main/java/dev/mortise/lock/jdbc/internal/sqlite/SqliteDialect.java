@@ -31,7 +31,7 @@ import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.jspecify.annotations.Nullable;
 
-/** SQLite: one file, used by the processes of one machine, whose clock is the database's clock. */
+/** The dialect for SQLite: one file, shared by the processes of one machine, whose clock it uses. */
 public final class SqliteDialect implements Dialect {
     public static final String DDL = "sqlite.sql";
 
@@ -41,24 +41,27 @@ public final class SqliteDialect implements Dialect {
             StoreEvent.CONNECTION_LOSS,
             StoreEvent.STORE_RESTART);
 
-    /** Settings that the lock depends on, with what SQLite must answer. Set by us, whatever the URL says. */
+    /**
+     * The pragmas that the lock depends on, each with the value to set and the value that SQLite must then report. They
+     * override the URL.
+     */
     private static final Map<String, String[]> SETTINGS = Map.of(
-            // An exclusive connection would keep everybody else out between its statements.
+            // An exclusive connection would lock all others out between its statements.
             "locking_mode", new String[] {"NORMAL", "normal"},
-            // Readers do not wait for writers, and a kill at any moment leaves a whole database.
+            // With a write-ahead log, readers do not wait for writers, and a kill never corrupts the database.
             "journal_mode", new String[] {"WAL", "wal"},
-            // A commit is on the disk before it is answered; with less a crash of the machine brings tokens back.
+            // Each commit is flushed before it returns. Otherwise a machine crash could make tokens repeat.
             "synchronous", new String[] {"FULL", "2"},
-            // As above on a Mac, where a flush otherwise ends in the drive's cache.
+            // On macOS, a plain flush only reaches the drive's cache.
             "fullfsync", new String[] {"1", "1"},
             "checkpoint_fullfsync", new String[] {"1", "1"},
-            // With a shared cache, another connection's write is seen before it is committed.
+            // With a shared cache, this setting could expose another connection's uncommitted write.
             "read_uncommitted", new String[] {"0", "0"});
 
     /**
-     * Milliseconds for which SQLite waits itself while a connection is made. Turning a new file into one with a log takes
-     * a moment without any reader, and only a waiter inside SQLite keeps new readers out meanwhile: several processes
-     * that start at once, and just come back, can keep each other from it for seconds. Afterwards we wait ourselves.
+     * SQLite's busy timeout while connecting, in milliseconds. Switching a new file to WAL mode needs a moment without
+     * readers, and only a wait inside SQLite blocks new readers. Processes that start together and merely retry can
+     * block each other for seconds. After connecting, the client does its own retries.
      */
     private static final int BUSY_TIMEOUT = 100;
 
@@ -75,10 +78,10 @@ public final class SqliteDialect implements Dialect {
     }
 
     /**
-     * For tests.
+     * Creates a dialect with hooks for tests.
      *
-     * @param fileSystems the type of the file system of a path
-     * @param wrapping put around each connection that the lock then uses
+     * @param fileSystems returns the type of a path's file system
+     * @param wrapping wraps each connection that the lock uses
      */
     public SqliteDialect(StoreUri uri, StoreFile.FileSystems fileSystems, UnaryOperator<Connection> wrapping) {
         this.store = uri.toString();
@@ -86,7 +89,7 @@ public final class SqliteDialect implements Dialect {
         lockTable = LockTable.of(uri);
         table = lockTable.name().equals(LockTable.DEFAULT_NAME) ? lockTable.name() : '"' + lockTable.name() + '"';
         statements = new SqliteStatements(table);
-        // The driver trims it, too.
+        // The driver also trims the URL.
         String rest = uri.verbatim().trim().substring("jdbc:sqlite:".length());
         int question = rest.indexOf('?');
         String name = question < 0 ? rest : rest.substring(0, question);
@@ -120,7 +123,7 @@ public final class SqliteDialect implements Dialect {
         return statements;
     }
 
-    /** One: SQLite has one write lock, and whoever waits for it waits outside of the connection. */
+    /** One session is enough: SQLite has one write lock, and calls wait for it without occupying the connection. */
     @Override
     public int sessions() {
         return 1;
@@ -149,9 +152,9 @@ public final class SqliteDialect implements Dialect {
     }
 
     private Session open(Driver driver, boolean reopening, SqliteLibraryGuard guard) throws SQLException {
-        // The file is made by one connection and used by the next: only a file that was there before and after has
-        // certainly been the one opened. (Looking at what is open would take opening it ourselves, and closing a file
-        // drops all locks that this process has on it.)
+        // Only a file with the same identity before and after connecting is certainly the one opened, so a new file
+        // needs a second connection. Opening the file to identify it is unsafe: closing a file drops all of this
+        // process's locks on it.
         for (int i = 0; i < 10; i++) {
             String before = file.identity();
             if (before != null && SqliteSession.LOST.contains(before)) {
@@ -188,7 +191,8 @@ public final class SqliteDialect implements Dialect {
 
     private Connection connect(Driver driver, boolean reopening) throws SQLException {
         Properties properties = new Properties();
-        // Read and write, and create only at first: what was there and is gone is not to be made anew in silence.
+        // Open for reading and writing. Only the first open may create the file, so that a deleted one is not silently
+        // replaced.
         properties.setProperty("open_mode", reopening ? "2" : "6");
         properties.setProperty("shared_cache", "false");
         properties.setProperty("busy_timeout", String.valueOf(BUSY_TIMEOUT));
@@ -199,7 +203,8 @@ public final class SqliteDialect implements Dialect {
         });
         String url = "jdbc:sqlite:" + file + (query.isEmpty() ? "" : "?" + query);
         Connection connection;
-        // The driver logs, with its stacks, what it then throws. Where nobody has set that logger, once is enough.
+        // The driver logs stack traces for the errors that it then throws. Suppress them unless the logger has a
+        // configured level.
         Logger logger = Logger.getLogger("org.sqlite.SQLiteJDBCLoader");
         boolean quiet = logger.getLevel() == null;
         try {
@@ -255,7 +260,7 @@ public final class SqliteDialect implements Dialect {
             statement.execute("PRAGMA busy_timeout = 0");
         }
         try {
-            // Finds a table with other columns, and reads the file, so that its companions are there.
+            // This detects a table with other columns, and reads the file, so that the -wal and -shm files exist.
             connection.prepareStatement(statements.texts().acquire()).close();
             try (Statement statement = connection.createStatement()) {
                 queryOne(statement, "SELECT count(*) FROM (SELECT 1 FROM " + table + " LIMIT 1)", 1);
@@ -272,7 +277,7 @@ public final class SqliteDialect implements Dialect {
         }
     }
 
-    /** The path that SQLite uses, of which it makes the names of the companions: absolute, without symbolic links. */
+    /** Returns the path from which SQLite derives the -wal and -shm names. It is absolute, without symbolic links. */
     private static Path realPath(Connection connection) throws SQLException {
         try (Statement statement = connection.createStatement()) {
             String path = queryOne(statement, "PRAGMA database_list", 3);

@@ -30,7 +30,7 @@ public final class SqliteErrors implements SqlErrors {
     @Override
     public boolean isBusy(SQLException e) {
         int code = e.getErrorCode();
-        // PROTOCOL: lost a race for the write-ahead log's locks many times over.
+        // PROTOCOL means that the connection repeatedly lost a race for the write-ahead log's locks.
         return code == Code.BUSY || code == Code.LOCKED || code == Code.PROTOCOL;
     }
 
@@ -51,8 +51,8 @@ public final class SqliteErrors implements SqlErrors {
     @Override
     public boolean mayHaveTakenEffect(SQLException e) {
         return switch (e.getErrorCode()) {
-            // Refused before the last page of the commit was written. After IOERR it may lie in the log, to be found
-            // by whoever opens the file after a crash.
+            // These errors occur before the commit's last page is written. After IOERR the commit may be in the log,
+            // and be recovered after a crash.
             case Code.ERROR,
                     Code.PERM,
                     Code.BUSY,

@@ -5,9 +5,9 @@ import java.nio.file.Path;
 import java.sql.Driver;
 
 /**
- * The copy of SQLite that this process uses for a file. Each class loader with a driver of its own loads a copy of
- * its own, and the system's file locks, which SQLite relies on, do not exclude within a process: with two copies, two
- * clients both got the lock in 197 of 200 tries. The one place that all class loaders share is the system properties.
+ * Ensures that this process uses only one copy of SQLite for a file. Each class loader with its own driver loads its
+ * own copy, and the file locks that SQLite relies on do not exclude within a process: with two copies, two clients both
+ * got the lock in 197 of 200 tries. The state is in the system properties, which all class loaders share.
  */
 final class SqliteLibraryGuard {
     private final String key;
@@ -35,7 +35,7 @@ final class SqliteLibraryGuard {
         return new SqliteLibraryGuard(key);
     }
 
-    /** Idempotent; for one thread. */
+    /** Ends this use of the file. Idempotent, but not thread-safe. */
     void leave() {
         if (!left) {
             left = true;

@@ -13,8 +13,8 @@ import org.jspecify.annotations.Nullable;
 /** A connection to an SQLite file, which detects that the file or its log was replaced. */
 final class SqliteSession implements Session {
     /**
-     * Files of which a connection of this process has lost its log for good. SQLite shares what it knows of a log
-     * between the connections of a process, a new one would go on in the lost one.
+     * The identities of the files whose write-ahead log was removed while this process used it. SQLite shares a log's
+     * state between the connections of a process, so a new connection would continue in the removed log.
      */
     static final Set<String> LOST = ConcurrentHashMap.newKeySet();
 
@@ -48,12 +48,12 @@ final class SqliteSession implements Session {
 
     @Override
     public void limit(long nanos) {
-        // A statement in a file cannot be limited.
+        // An SQLite statement has no timeout.
     }
 
     @Override
     public void requireAlive() {
-        // There is no other side.
+        // SQLite has no server that could have gone away.
     }
 
     @Override
@@ -77,9 +77,9 @@ final class SqliteSession implements Session {
 
     @Override
     public void close() {
-        // The last connection copies its log into the file. A log that is no longer the file's would undo there
-        // what
-        // others have committed since; SQLite itself looks only whether the file has been moved. So it stays open.
+        // Closing the last connection copies its log into the file. A removed log would overwrite what others have
+        // committed since, and SQLite only checks whether the main file has moved. Such a connection therefore stays
+        // open.
         if (!companionsGone) {
             close(connection);
             guard.leave();
@@ -90,7 +90,7 @@ final class SqliteSession implements Session {
         try {
             connection.close();
         } catch (SQLException e) {
-            // It is given up either way; nothing of value was left in it.
+            // The connection is discarded anyway, and has no uncommitted work.
             System.getLogger(SqliteSession.class.getName()).log(System.Logger.Level.DEBUG, "close", e);
         }
     }

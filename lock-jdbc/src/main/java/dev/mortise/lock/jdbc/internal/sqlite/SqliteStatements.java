@@ -17,12 +17,15 @@ import java.util.StringJoiner;
 
 /** SQLite's statements for one lock table. */
 public final class SqliteStatements implements LockStatements {
-    /** The wall clock in milliseconds. SQLite reads it once a statement, when first asked: after it has its locks. */
+    /**
+     * The wall clock in milliseconds. SQLite reads it once per statement, at its first use, which is after the
+     * statement has its locks.
+     */
     private static final String NOW = "CAST(round(unixepoch('subsec') * 1000) AS INTEGER)";
 
     private static final String KNOWN_ROW = StoredLayout.isLockRow("");
 
-    /** Rounded up by the millisecond that NOW may have been rounded down by. */
+    /** Returns the expiry of a lease, plus one millisecond because NOW may be rounded down. */
     private static String until(String lease) {
         return NOW + " + " + lease + " + 1";
     }
@@ -45,7 +48,7 @@ public final class SqliteStatements implements LockStatements {
     private static final String LOOK =
             "SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW + " FROM mortise_lock WHERE name = ?1";
 
-    // The end stays as it was: it tells here whether the claim was live, and a row without an owner is free anyway.
+    // The expiry is left unchanged: it shows whether the claim was live, and a row without an owner is free anyway.
     private static final String RELEASE = "UPDATE mortise_lock SET owner = NULL"
             + " WHERE name = ?1 AND owner = ?2 AND " + KNOWN_ROW
             + " RETURNING until_ms > " + NOW;
@@ -94,7 +97,7 @@ public final class SqliteStatements implements LockStatements {
 
     @Override
     public Query renew(List<Grant> grants) {
-        // Rounded up to a power of two with repeats of the last, so that few statements are ever prepared.
+        // Pad the batch to a power of two by repeating the last grant, so that few distinct statements are prepared.
         int size = Integer.highestOneBit(2 * grants.size() - 1);
         Object[] parameters = new Object[3 * size];
         for (int i = 0; i < size; i++) {
@@ -107,8 +110,8 @@ public final class SqliteStatements implements LockStatements {
     }
 
     public static String renew(int size) {
-        // The names once more by themselves: so SQLite looks each up by its key, whatever it believes of the table's
-        // size. With the list of three alone, or joined, it may read the whole table.
+        // The separate list of names makes SQLite use the primary key, whatever its statistics. With only the triples,
+        // or with a join, it may scan the table.
         StringJoiner names = new StringJoiner(", ", "(", ")");
         StringJoiner claims = new StringJoiner(", ", "(VALUES ", ")");
         for (int i = 1; i <= 3 * size; i += 3) {
@@ -128,7 +131,7 @@ public final class SqliteStatements implements LockStatements {
 
     @Override
     public int maxBatchSize() {
-        // Three variables each; SQLite allows 32,766.
+        // Each claim needs three variables, and SQLite allows 32,766.
         return 1024;
     }
 }

@@ -13,9 +13,9 @@ import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** The file that an SQLite store lives in, looked at from outside. It is never opened here. */
+/** Checks the file of an SQLite store by its attributes, without ever opening it. */
 public final class StoreFile {
-    /** Locks, or memory mapped from a file, do not reach from one machine or kernel to the other on these. */
+    /** File systems on which locks or memory-mapped files are not shared between machines or kernels. */
     private static final Set<String> NETWORK = Set.of(
             "9p",
             "afpfs",
@@ -74,7 +74,7 @@ public final class StoreFile {
         }
     }
 
-    /** Refuses what SQLite would not, or not clearly. */
+    /** Refuses unsafe locations, which SQLite would accept or report unclearly. */
     void requireUsable(boolean reopening) throws SQLException {
         try {
             if (!Files.readAttributes(folder(), BasicFileAttributes.class).isDirectory()) {
@@ -121,7 +121,7 @@ public final class StoreFile {
         requireOneName();
         Path mounts = Path.of("/proc/self/mountinfo");
         if (Files.exists(mounts) && isMountPoint(mounts, real())) {
-            // As with two names: the companions lie beside the mount here, and beside the original elsewhere.
+            // The -wal and -shm files would be beside the mount point here, and beside the original file elsewhere.
             throw new Refusal(
                     "the file itself is a mount point (as in a container), so its -wal and -shm files are not shared",
                     "mount the folder that it is in",
@@ -130,7 +130,7 @@ public final class StoreFile {
     }
 
     public static boolean isMountPoint(Path mountinfo, Path real) {
-        // In a line's fifth word, a space, a tab, a line feed and a backslash are written in octal.
+        // The mount point is the fifth field, with space, tab, line feed and backslash escaped in octal.
         String name = real.toString()
                 .replace("\\", "\\134")
                 .replace(" ", "\\040")
@@ -145,12 +145,12 @@ public final class StoreFile {
             }
             return false;
         } catch (IOException e) {
-            // Not to be told; then it is taken for what it nearly always is.
+            // If the list is unreadable, assume the usual case: the file is not a mount point.
             return false;
         }
     }
 
-    /** Names in there are bytes; nearly always of UTF-8. */
+    /** Decodes a name from mountinfo, whose bytes are nearly always UTF-8. */
     private static String bytes(String latin1) {
         return new String(latin1.getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);
     }
@@ -169,7 +169,10 @@ public final class StoreFile {
                 || lower.startsWith("osxfuse");
     }
 
-    /** Two names of one file have two logs: users of the one name would not see the locks of the other. */
+    /**
+     * Refuses hard links. Each name of a file has its own log, so clients of one name would not see the locks of
+     * another.
+     */
     void requireOneName() throws SQLException {
         try {
             if (unix(path)
@@ -186,7 +189,7 @@ public final class StoreFile {
         }
     }
 
-    /** What tells this file from every other that exists at the same time; null if there is none of this name. */
+    /** Returns an id that distinguishes this file from all other existing files, or null if it does not exist. */
     @Nullable
     String identity() throws SQLException {
         return identity(path.toString());
@@ -199,7 +202,7 @@ public final class StoreFile {
                 Map<String, Object> attributes = Files.readAttributes(path, "unix:dev,ino");
                 return attributes.get("dev") + ":" + attributes.get("ino");
             }
-            // Elsewhere an open database cannot be deleted or moved: that it is there is enough.
+            // On other systems an open database cannot be deleted or moved, so it is enough that the file exists.
             Files.readAttributes(path, BasicFileAttributes.class);
             return "there";
         } catch (NoSuchFileException e) {

@@ -30,7 +30,7 @@ final class TableAcquisition {
      */
     private final Set<String> recentlyHeld = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
-    /** Names that this client released lately, and that it has not seen held since. */
+    /** Names that this client recently released and has not tried to acquire since. */
     private final Set<String> recentlyReleased = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
     private final Dialect dialect;
@@ -42,7 +42,7 @@ final class TableAcquisition {
     }
 
     /**
-     * Does not wait for a release, because the database sends no notification. It waits only for its turn to write.
+     * Does not wait for a release, because the database sends no notification. It waits only until it can write.
      *
      * <p>An interrupt during that wait leaves nothing behind. An interrupt during a statement is left set, and the
      * result is returned.
@@ -75,7 +75,7 @@ final class TableAcquisition {
         }
         Row row = connections.lookUp(operation, name, call);
         if (row == null || !row.live()) {
-            // It has ended since: the caller may come back at once.
+            // The lock has become free since the attempt, so the caller may retry at once.
             return Attempt.held(PAUSE, Duration.ZERO);
         }
         recentlyHeld.add(name);
@@ -127,7 +127,7 @@ final class TableAcquisition {
         return Math.max(recentlyHeld.size(), recentlyReleased.size());
     }
 
-    @SuppressWarnings("serial") // Nobody serializes it.
+    @SuppressWarnings("serial") // The map is never serialized.
     private static Map<String, Boolean> lru() {
         return new LinkedHashMap<>(16, 0.75f, true) {
             @Override

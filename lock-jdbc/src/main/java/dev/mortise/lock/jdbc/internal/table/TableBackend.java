@@ -26,11 +26,11 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * The strategy {@code table}: a claim is a row with an owner and an end by the database's clock.
+ * Strategy {@code table}: a claim is a row with an owner and an expiry by the database's clock.
  *
- * <p>Every step is one statement in auto-commit that judges the row and changes it, so that nothing can come in between,
- * a lost answer can be asked for again, and no transaction of anybody else has a part in it. An answer counts once the
- * statement has been read to its end, which is when it has committed.
+ * <p>Every step is one auto-commit statement that tests and changes the row. It is therefore atomic, can be repeated
+ * after a lost response, and is part of no other transaction. A result counts only after it has been read to its end,
+ * which is when the statement has committed.
  */
 public final class TableBackend implements LockBackend, ServerVersions {
 
@@ -48,13 +48,13 @@ public final class TableBackend implements LockBackend, ServerVersions {
         renewal = new TableRenewalBatch(dialect, connections);
     }
 
-    /** Connects at once, so that what is wrong with the database is found out here. */
+    /** Connects at once, so that a misconfigured database fails here. */
     public static TableBackend open(Dialect dialect, BackendContext context) {
         return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout()), dialect.sessions())
                 .connect();
     }
 
-    /** Closes this if the database cannot be used. */
+    /** Connects and probes the database. Closes this backend if that fails. */
     public TableBackend connect() {
         try {
             connections.open();

@@ -87,7 +87,7 @@ final class TableRenewalBatch {
                 throws SQLException;
     }
 
-    /** Asks once, and removes the answered grants from {@code keys}. */
+    /** Sends one request, and removes the grants in its response from {@code keys}. */
     private void ask(
             RenewalQuery question,
             Set<String> keys,
@@ -129,7 +129,7 @@ final class TableRenewalBatch {
         }
     }
 
-    /** Neither a name in its encoding nor an owner has a space. */
+    /** Spaces separate the parts, because neither an encoded name nor an owner contains one. */
     private static String key(String name, String owner, long token) {
         return name + " " + owner + " " + token;
     }

@@ -19,11 +19,11 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.Test;
 
-/** Whose connection comes when is decided here. */
+/** Tests the connector with a fake driver, so that the test decides when each connection arrives. */
 class ConnectorTest {
     private static final long LONG = Duration.ofMinutes(1).toNanos();
 
-    /** What the server answers to one after the other who connects. */
+    /** The results of successive connection attempts. */
     private final BlockingQueue<Callable<Connection>> answers = new LinkedBlockingQueue<>();
 
     private final List<Connection> closed = new CopyOnWriteArrayList<>();
@@ -53,7 +53,7 @@ class ConnectorTest {
         return connector.connect(driver, "jdbc:x", new Properties(), nanos);
     }
 
-    /** However much too slow the server is: what one call has begun, another one has. */
+    /** However slow the server is, a connection that one call requested serves a later call. */
     @Test
     void aLateConnectionServesTheNext() throws Exception {
         Connector connector = new Connector(Duration.ofMinutes(10));
@@ -65,14 +65,14 @@ class ConnectorTest {
         Connection first = connection();
         Connection second = connection();
         answers.add(() -> first);
-        // Its own one never comes.
+        // This call gets an earlier attempt's connection, because its own attempt is still pending.
         assertThat(connect(connector, LONG)).isSameAs(first);
         answers.add(() -> second);
         assertThat(connect(connector, LONG)).isSameAs(second);
         assertThat(closed).isEmpty();
     }
 
-    /** An earlier call whose connection never comes does not take the one of a later call. */
+    /** An earlier call whose attempt hangs does not take a later call's connection. */
     @Test
     void aConnectionIsItsOwnCallersFirst() throws Exception {
         Connector connector = new Connector(Duration.ofMinutes(10));
@@ -100,7 +100,7 @@ class ConnectorTest {
         await().until(() -> closed.contains(late));
     }
 
-    /** The failure of one that was begun before is not this call's. */
+    /** The failure of an earlier call's attempt does not fail a later call. */
     @Test
     void aLateFailureIsNobodys() throws Exception {
         Connector connector = new Connector(Duration.ofMinutes(10));

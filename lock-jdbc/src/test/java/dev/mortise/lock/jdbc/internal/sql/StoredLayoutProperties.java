@@ -7,14 +7,14 @@ import java.nio.charset.StandardCharsets;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 
-/** The encoding of names. */
+/** Tests the encoding of names. */
 class StoredLayoutProperties {
 
-    /** It can be undone, so no two names share one; and it is printable ASCII without space. */
+    /** The encoding is reversible, so no two names collide. It is printable ASCII without spaces. */
     @Property
     void isWithoutCollisions(@ForAll String name) {
         String encoded = StoredLayout.encode(name);
-        // An unpaired surrogate is no name, and Claim refuses it.
+        // UTF-8 replaces an unpaired surrogate, which Claim refuses in a name anyway.
         String utf8 = new String(name.getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);
         assertThat(decode(encoded)).isEqualTo(utf8);
         assertThat(encoded.chars()).allMatch(c -> c > 0x20 && c < 0x7f);
