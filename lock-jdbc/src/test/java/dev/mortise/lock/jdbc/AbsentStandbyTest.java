@@ -79,14 +79,14 @@ class AbsentStandbyTest {
 
     private LockBackend client(PostgresStore store, String way, String role, int port, Duration timeout) {
         if (!way.equals("pool")) {
-            return store.opened(Scene.surely(() -> store.provider()
+            return store.opened(PostgresFixture.openWithRetry(() -> store.provider()
                     .open(store.uri(Map.of("user", role, "password", role, "strategy", way)), context(timeout))));
         }
         HikariDataSource pool = resources.add(new HikariDataSource());
         pool.setJdbcUrl("jdbc:postgresql://127.0.0.1:" + port + "/postgres?prepareThreshold=0");
         pool.setUsername(role);
         pool.setPassword(role);
-        return store.opened(Scene.surely(() -> JdbcLocks.table(pool, store.schema, context(timeout))));
+        return store.opened(PostgresFixture.openWithRetry(() -> JdbcLocks.table(pool, store.schema, context(timeout))));
     }
 
     @ParameterizedTest
@@ -185,7 +185,7 @@ class AbsentStandbyTest {
         MariaDbServer primary = resources.add(
                 new MariaDbServer("--log-bin=log", "--sync-binlog=1", "--rpl-semi-sync-master-timeout=600000"));
         MariaDbStore store = new MariaDbStore(primary, strategy);
-        LockBackend client = resources.add(Scene.surely(() -> store.client(TIMEOUT)));
+        LockBackend client = resources.add(PostgresFixture.openWithRetry(() -> store.client(TIMEOUT)));
         primary.sql("SET GLOBAL rpl_semi_sync_master_enabled = 1");
 
         Callable<Void> caller = () -> {

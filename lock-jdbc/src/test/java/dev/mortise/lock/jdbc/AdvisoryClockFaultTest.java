@@ -35,7 +35,7 @@ class AdvisoryClockFaultTest {
     private static Optional<ClockShim.Clock> serverClock;
     private static PostgresServer server;
 
-    private Scene scene;
+    private PostgresFixture fixture;
 
     @BeforeAll
     static void start() {
@@ -53,16 +53,16 @@ class AdvisoryClockFaultTest {
 
     @BeforeEach
     void open() {
-        scene = new Scene(server);
+        fixture = new PostgresFixture(server);
     }
 
     @AfterEach
     void judge() throws Exception {
         step(Duration.ZERO, Duration.ZERO);
         try {
-            scene.holds.judge(true);
+            fixture.holds.judge(true);
         } finally {
-            scene.close();
+            fixture.close();
         }
     }
 
@@ -73,73 +73,73 @@ class AdvisoryClockFaultTest {
         if (serverClock.isPresent()) {
             serverClock.get().set(to);
         } else {
-            server.sql("UPDATE " + scene.store.schema + ".mortise_lock SET until_ms = until_ms - "
+            server.sql("UPDATE " + fixture.store.schema + ".mortise_lock SET until_ms = until_ms - "
                     + to.minus(from).toMillis());
         }
     }
 
     /** The holder is cut off and the clock advances a day. The next acquire succeeds without waiting. */
     @Test
-    void theNextDay() throws Exception {
-        TcpProxy way = scene.way();
-        LockBackend holder = scene.client(way, "holder");
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", LEASE);
-        way.requests(TcpProxy.Mode.HOLD);
-        way.replies(TcpProxy.Mode.HOLD);
-        await().until(() -> scene.advisoryLocks() == 0);
+    void expiredLockIsFreeAfterAForwardStep() throws Exception {
+        TcpProxy proxy = fixture.proxy();
+        LockBackend holder = fixture.client(proxy, "holder");
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", LEASE);
+        proxy.requests(TcpProxy.Mode.HOLD);
+        proxy.replies(TcpProxy.Mode.HOLD);
+        await().until(() -> fixture.advisoryLocks() == 0);
         step(Duration.ZERO, DAY);
-        Hold next = scene.holds.take(other, "n", LEASE).orElseThrow();
+        Hold next = fixture.holds.take(other, "n", LEASE).orElseThrow();
         assertThat(next.token).isGreaterThan(first.token);
-        assertThat(scene.holds.renew(other, next)).isTrue();
+        assertThat(fixture.holds.renew(other, next)).isTrue();
         step(DAY, Duration.ZERO);
         // Tokens still grow after the clock is set back.
-        assertThat(scene.holds.release(other, next)).isTrue();
-        assertThat(scene.holds.sure(other, "n", LEASE).token).isGreaterThan(next.token);
+        assertThat(fixture.holds.release(other, next)).isTrue();
+        assertThat(fixture.holds.sure(other, "n", LEASE).token).isGreaterThan(next.token);
     }
 
     /** The clock is set back a day after the holder's session has ended. The next client does not wait a day. */
     @Test
-    void setBack() throws Exception {
-        LockBackend holder = scene.client("holder");
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", LEASE);
-        scene.terminate("holder");
-        await().until(() -> scene.advisoryLocks() == 0);
+    void backwardStepDoesNotProlongALease() throws Exception {
+        LockBackend holder = fixture.client("holder");
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", LEASE);
+        fixture.terminate("holder");
+        await().until(() -> fixture.advisoryLocks() == 0);
         step(Duration.ZERO, DAY.negated());
-        Hold next = scene.holds.sure(other, "n", LEASE);
+        Hold next = fixture.holds.sure(other, "n", LEASE);
         assertThat(next.token).isGreaterThan(first.token);
         // The lock was not granted early either.
-        scene.holds.judge(false);
+        fixture.holds.judge(false);
     }
 
     /** The clock is set back under a live holder. Its renewals succeed, and no other client acquires the lock. */
     @Test
     void setBackUnderALiveHolder() throws Exception {
-        LockBackend holder = scene.client("holder");
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", LEASE);
+        LockBackend holder = fixture.client("holder");
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", LEASE);
         for (int i = 1; i <= 5; i++) {
             step(DAY.multipliedBy(1 - i), DAY.multipliedBy(-i));
-            assertThat(scene.holds.renew(holder, first)).isTrue();
-            assertThat(scene.holds.take(other, "n", LEASE)).isEmpty();
+            assertThat(fixture.holds.renew(holder, first)).isTrue();
+            assertThat(fixture.holds.take(other, "n", LEASE)).isEmpty();
         }
-        assertThat(scene.holds.release(holder, first)).isTrue();
-        Hold next = scene.holds.take(other, "n", LEASE).orElseThrow();
+        assertThat(fixture.holds.release(holder, first)).isTrue();
+        Hold next = fixture.holds.take(other, "n", LEASE).orElseThrow();
         assertThat(next.token).isGreaterThan(first.token);
-        scene.holds.judge(false);
+        fixture.holds.judge(false);
     }
 
     /** While the clock steps in both directions, calls finish in time and tokens grow. Service continues afterwards. */
     @Test
     @Slow("rules 6.3 and 6.5 under CLOCK_FORWARD and CLOCK_BACK")
     void underLoad() throws Exception {
-        List<LockBackend> clients = List.of(scene.client("one"), scene.client("two"));
+        List<LockBackend> clients = List.of(fixture.client("one"), fixture.client("two"));
         assertThat(clients.get(0).guarantees().exclusionSurvives()).doesNotContain(StoreEvent.STORE_CLOCK_STEP);
         assertThat(clients.get(0).guarantees().tokensSurvive()).contains(StoreEvent.STORE_CLOCK_STEP);
         SplittableRandom random = new SplittableRandom(5);
         try (Load load = new Load(
-                scene.holds, clients, List.of("a", "b"), Duration.ofSeconds(2), TestStore.CALL_TIMEOUT, true)) {
+                fixture.holds, clients, List.of("a", "b"), Duration.ofSeconds(2), TestStore.CALL_TIMEOUT, true)) {
             load.awaitService(Duration.ofSeconds(20));
             Duration ahead = Duration.ZERO;
             for (int i = 0; i < 25; i++) {
@@ -151,6 +151,6 @@ class AdvisoryClockFaultTest {
             step(ahead, Duration.ZERO);
             load.awaitService(Duration.ofSeconds(30));
         }
-        assertThat(scene.holds.size()).isGreaterThan(10);
+        assertThat(fixture.holds.size()).isGreaterThan(10);
     }
 }

@@ -39,22 +39,22 @@ class AdvisoryCrashTest {
         Optional<ClockShim.Clock> clock = shim.map(ClockShim::clock);
         try (PostgresServer server = new PostgresServer(
                         clock.map(ClockShim.Clock::environment).orElse(Map.of()), "wal_writer_delay=10s");
-                Scene scene = new Scene(server)) {
-            LockBackend client = scene.client("client");
-            LockBackend busy = scene.client("busy");
+                PostgresFixture fixture = new PostgresFixture(server)) {
+            LockBackend client = fixture.client("client");
+            LockBackend busy = fixture.client("busy");
             AtomicBoolean over = new AtomicBoolean();
             Future<?> traffic = threads.submit(() -> {
                 while (!over.get()) {
                     // The lease is shorter than the time between crashes. A lost release leaves an orphaned row, whose
                     // lease restarts with each clock step.
-                    Hold hold = scene.holds.sure(busy, "busy", Duration.ofMillis(200));
-                    boolean unused = answered(() -> scene.holds.release(busy, hold));
+                    Hold hold = fixture.holds.sure(busy, "busy", Duration.ofMillis(200));
+                    boolean unused = answered(() -> fixture.holds.release(busy, hold));
                 }
                 return null;
             });
             List<Long> tokens = new ArrayList<>();
             for (int i = 0; i < CRASHES; i++) {
-                Hold hold = scene.holds.sure(client, "n", LEASE);
+                Hold hold = fixture.holds.sure(client, "n", LEASE);
                 server.kill();
                 tokens.add(hold.token);
                 Duration behind = Duration.ofHours(-1 - i);
@@ -65,12 +65,12 @@ class AdvisoryCrashTest {
                                 .grant()
                                 .isEmpty()))
                         .isTrue();
-                assertThat(answered(() -> scene.holds.release(client, hold))).isTrue();
+                assertThat(answered(() -> fixture.holds.release(client, hold))).isTrue();
             }
             over.set(true);
             traffic.get(60, TimeUnit.SECONDS);
             assertThat(tokens).hasSize(CRASHES).doesNotHaveDuplicates().isSorted();
-            scene.sound();
+            fixture.assertSafeHistory();
         } finally {
             threads.shutdownNow();
             shim.ifPresent(ClockShim::close);

@@ -48,7 +48,7 @@ class AdvisoryEffectFaultTest {
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private Scene scene;
+    private PostgresFixture fixture;
 
     @BeforeAll
     static void start() {
@@ -62,24 +62,24 @@ class AdvisoryEffectFaultTest {
 
     @BeforeEach
     void open() {
-        scene = new Scene(server);
+        fixture = new PostgresFixture(server);
         // The first client creates the table.
-        scene.client("first").close();
+        fixture.client("first").close();
     }
 
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
         try {
-            scene.sound();
+            fixture.assertSafeHistory();
         } finally {
-            scene.close();
+            fixture.close();
         }
     }
 
-    private void nothingIsLeft() {
+    private void awaitNoKeys() {
         Stopwatch watch = Stopwatch.start();
-        await().until(scene::advisoryLocks, left -> left == 0);
+        await().until(fixture::advisoryLocks, left -> left == 0);
         watch.assertWithin(BOUND);
     }
 
@@ -88,31 +88,31 @@ class AdvisoryEffectFaultTest {
      * advisory lock is freed while the row is still locked.
      */
     @Test
-    void theRowIsLocked() throws Exception {
-        LockBackend client = scene.hurriedClient("client");
-        LockBackend other = scene.client("other");
+    void lockedRowFailsTheAcquireAndFreesTheKey() throws Exception {
+        LockBackend client = fixture.shortTimeoutClient("client");
+        LockBackend other = fixture.client("other");
         Duration longer = Duration.ofSeconds(30);
         for (int i = 0; i < 3; i++) {
-            Hold before = scene.holds.sure(client, "n", longer);
-            assertThat(scene.holds.release(client, before)).isTrue();
-            try (Connection stranger = scene.store.sql();
-                    Statement statement = stranger.createStatement()) {
-                stranger.setAutoCommit(false);
+            Hold before = fixture.holds.sure(client, "n", longer);
+            assertThat(fixture.holds.release(client, before)).isTrue();
+            try (Connection outsider = fixture.store.sql();
+                    Statement statement = outsider.createStatement()) {
+                outsider.setAutoCommit(false);
                 statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
                 Claim claim = Holds.claim("n", longer);
                 Stopwatch watch = Stopwatch.start();
                 assertThatThrownBy(() -> client.acquire(claim, Duration.ZERO))
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("pg_stat_activity");
-                watch.assertWithin(Scene.SHORT_TIMEOUT);
-                nothingIsLeft();
-                stranger.rollback();
+                watch.assertWithin(PostgresFixture.SHORT_TIMEOUT);
+                awaitNoKeys();
+                outsider.rollback();
             }
             // The failed acquire has no late effect, so this client or another can take the lock.
-            Hold after = scene.holds.sure(i == 0 ? other : client, "n", longer);
+            Hold after = fixture.holds.sure(i == 0 ? other : client, "n", longer);
             assertThat(after.token).isGreaterThan(before.token);
-            assertThat(scene.holds.release(i == 0 ? other : client, after)).isTrue();
-            nothingIsLeft();
+            assertThat(fixture.holds.release(i == 0 ? other : client, after)).isTrue();
+            awaitNoKeys();
         }
     }
 
@@ -122,59 +122,59 @@ class AdvisoryEffectFaultTest {
      */
     @Test
     void theRowOfAHolderIsLocked() throws Exception {
-        LockBackend client = scene.hurriedClient("client");
-        LockBackend other = scene.client("other");
+        LockBackend client = fixture.shortTimeoutClient("client");
+        LockBackend other = fixture.client("other");
         Duration longer = Duration.ofSeconds(30);
-        Hold first = scene.holds.sure(client, "n", longer);
-        try (Connection stranger = scene.store.sql();
-                Statement statement = stranger.createStatement()) {
-            stranger.setAutoCommit(false);
+        Hold first = fixture.holds.sure(client, "n", longer);
+        try (Connection outsider = fixture.store.sql();
+                Statement statement = outsider.createStatement()) {
+            outsider.setAutoCommit(false);
             statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
             try {
-                assertThat(scene.holds.renew(client, first)).isFalse();
+                assertThat(fixture.holds.renew(client, first)).isFalse();
             } catch (LockStoreException e) {
                 // An exception also means that the renewal is unconfirmed.
             }
-            assertThatThrownBy(() -> scene.holds.release(client, first)).isInstanceOf(LockStoreException.class);
-            nothingIsLeft();
-            stranger.rollback();
+            assertThatThrownBy(() -> fixture.holds.release(client, first)).isInstanceOf(LockStoreException.class);
+            awaitNoKeys();
+            outsider.rollback();
         }
         assertThat(client.release(first.claim)).isTrue();
-        Hold next = scene.holds.sure(other, "n", longer);
+        Hold next = fixture.holds.sure(other, "n", longer);
         assertThat(client.release(first.claim)).isFalse();
-        assertThat(scene.holds.renew(other, next)).isTrue();
+        assertThat(fixture.holds.renew(other, next)).isTrue();
     }
 
     /** Loses the response to each kind of request, together with the connection. */
     @ParameterizedTest
     @ValueSource(strings = {"advisory_lock", "UPDATE", "advisory_unlock", "INSERT"})
     void repliesAreLost(String statement) throws Exception {
-        TcpProxy way = scene.way();
-        LockBackend client = scene.client(way, "client");
-        LockBackend other = scene.client("other");
+        TcpProxy proxy = fixture.proxy();
+        LockBackend client = fixture.client(proxy, "client");
+        LockBackend other = fixture.client("other");
         AtomicInteger lost = new AtomicInteger();
         for (int i = 0; i < 6; i++) {
-            way.loseReplyTo(request -> {
+            proxy.loseReplyTo(request -> {
                 boolean fits = request.contains(statement);
                 lost.addAndGet(fits ? 1 : 0);
                 return fits;
             });
             Stopwatch watch = Stopwatch.start();
-            Hold hold = scene.holds.sure(client, "n", LEASE);
+            Hold hold = fixture.holds.sure(client, "n", LEASE);
             watch.assertWithin(BOUND);
-            boolean renewed = i % 2 == 0 && unless(() -> scene.holds.renew(client, hold));
-            boolean released = unless(() -> scene.holds.release(client, hold));
+            boolean renewed = i % 2 == 0 && retrying(() -> fixture.holds.renew(client, hold));
+            boolean released = retrying(() -> fixture.holds.release(client, hold));
             assertThat(renewed || released || lost.get() > 0).isTrue();
             // The release took effect, so the first try of another client succeeds.
-            Hold next = scene.holds.take(other, "n", TestStore.LEASE).orElseThrow();
-            assertThat(scene.holds.release(other, next)).isTrue();
-            way.heal();
+            Hold next = fixture.holds.take(other, "n", TestStore.LEASE).orElseThrow();
+            assertThat(fixture.holds.release(other, next)).isTrue();
+            proxy.heal();
         }
         assertThat(lost).as("requests with %s", statement).hasPositiveValue();
-        nothingIsLeft();
+        awaitNoKeys();
     }
 
-    private static boolean unless(java.util.concurrent.Callable<Boolean> call) {
+    private static boolean retrying(java.util.concurrent.Callable<Boolean> call) {
         return await().atMost(Duration.ofSeconds(20))
                 .pollInterval(Duration.ofMillis(20))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
@@ -187,7 +187,7 @@ class AdvisoryEffectFaultTest {
      * settings. No advisory lock is left afterwards.
      */
     @Test
-    void brokenOffAtAnyMoment() throws Exception {
+    void randomCancellationsLeaveNoKey() throws Exception {
         List<String> roles = List.of(
                 role("default_transaction_isolation = 'serializable'"),
                 role("default_transaction_isolation = 'repeatable read'", "default_transaction_read_only = on"),
@@ -201,7 +201,12 @@ class AdvisoryEffectFaultTest {
         Future<?> cancels = threads.submit(() -> cancel(over, cancelled));
         Future<?> interrupts = threads.submit(() -> interrupted(clients.get(0), over));
         try (Load load = new Load(
-                scene.holds, clients, List.of("a", "b", "c"), Duration.ofSeconds(2), Scene.SHORT_TIMEOUT, true)) {
+                fixture.holds,
+                clients,
+                List.of("a", "b", "c"),
+                Duration.ofSeconds(2),
+                PostgresFixture.SHORT_TIMEOUT,
+                true)) {
             for (int i = 0; i < 4; i++) {
                 load.awaitService(Duration.ofSeconds(60));
             }
@@ -211,17 +216,17 @@ class AdvisoryEffectFaultTest {
             interrupts.get(20, TimeUnit.SECONDS);
             load.awaitService(Duration.ofSeconds(60));
         }
-        nothingIsLeft();
+        awaitNoKeys();
     }
 
     private LockBackend client(String role) {
-        return Scene.surely(
-                () -> scene.open(server.port(), "client", Scene.SHORT_TIMEOUT, "user", role, "password", role));
+        return PostgresFixture.openWithRetry(() ->
+                fixture.open(server.port(), "client", PostgresFixture.SHORT_TIMEOUT, "user", role, "password", role));
     }
 
     private String role(String... settings) {
-        String role = scene.store.role(true, settings);
-        server.sql("GRANT SELECT, INSERT, UPDATE ON " + scene.store.schema + ".mortise_lock TO " + role);
+        String role = fixture.store.role(true, settings);
+        server.sql("GRANT SELECT, INSERT, UPDATE ON " + fixture.store.schema + ".mortise_lock TO " + role);
         return role;
     }
 
@@ -250,7 +255,7 @@ class AdvisoryEffectFaultTest {
             while (!over.get()) {
                 Claim claim = Holds.claim("interrupted", LEASE);
                 try {
-                    Optional<Hold> hold = scene.holds.take(client, claim, Duration.ofMillis(100));
+                    Optional<Hold> hold = fixture.holds.take(client, claim, Duration.ofMillis(100));
                     hold.ifPresent(each -> each.until = Math.min(each.until, System.nanoTime()));
                 } catch (InterruptedException | LockStoreException e) {
                     // The acquire may have taken effect, so it is undone below, as the engine would.
@@ -285,10 +290,10 @@ class AdvisoryEffectFaultTest {
      */
     @Test
     void theServersTableOfLocksIsFull() throws Exception {
-        LockBackend client = scene.hurriedClient("client");
-        Hold held = scene.holds.sure(client, "held", Duration.ofSeconds(20));
-        try (Connection stranger = scene.store.sql();
-                Statement statement = stranger.createStatement()) {
+        LockBackend client = fixture.shortTimeoutClient("client");
+        Hold held = fixture.holds.sure(client, "held", Duration.ofSeconds(20));
+        try (Connection outsider = fixture.store.sql();
+                Statement statement = outsider.createStatement()) {
             assertThatThrownBy(() -> statement.execute("SELECT pg_advisory_lock(i) FROM generate_series(1, 100000) i"))
                     .isInstanceOfSatisfying(
                             SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo("53200"));
@@ -300,10 +305,10 @@ class AdvisoryEffectFaultTest {
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("max_locks_per_transaction");
         }
-        await().ignoreExceptionsInstanceOf(LockStoreException.class).until(() -> scene.holds.renew(client, held));
-        Hold hold = scene.holds.sure(client, "n19", LEASE);
-        assertThat(scene.holds.release(client, hold)).isTrue();
-        assertThat(scene.holds.release(client, held)).isTrue();
+        await().ignoreExceptionsInstanceOf(LockStoreException.class).until(() -> fixture.holds.renew(client, held));
+        Hold hold = fixture.holds.sure(client, "n19", LEASE);
+        assertThat(fixture.holds.release(client, hold)).isTrue();
+        assertThat(fixture.holds.release(client, held)).isTrue();
     }
 
     /** At the role's connection limit, an acquire fails with advice. It succeeds after the limit is lifted. */
@@ -311,7 +316,7 @@ class AdvisoryEffectFaultTest {
     void noConnectionIsLeft() throws Exception {
         String role = role();
         LockBackend client = client(role);
-        Hold held = scene.holds.sure(client, "held", Duration.ofSeconds(20));
+        Hold held = fixture.holds.sure(client, "held", Duration.ofSeconds(20));
         server.sql("ALTER ROLE " + role + " CONNECTION LIMIT 1");
         Claim claim = Holds.claim("n", LEASE);
         assertThatThrownBy(() -> {
@@ -326,10 +331,10 @@ class AdvisoryEffectFaultTest {
                 .hasMessageContaining("max_connections")
                 .hasMessageNotContaining(role);
         // A held lock renews over its own session, and needs no new connection.
-        assertThat(scene.holds.renew(client, held)).isTrue();
+        assertThat(fixture.holds.renew(client, held)).isTrue();
         server.sql("ALTER ROLE " + role + " CONNECTION LIMIT -1");
-        assertThat(scene.holds.take(client, claim)).isPresent();
-        assertThat(scene.holds.renew(client, held)).isTrue();
+        assertThat(fixture.holds.take(client, claim)).isPresent();
+        assertThat(fixture.holds.renew(client, held)).isTrue();
     }
 
     /**
@@ -337,25 +342,25 @@ class AdvisoryEffectFaultTest {
      * decides.
      */
     @Test
-    void strangersWithOurKey() throws Exception {
-        LockBackend client = scene.client("client");
-        Hold hold = scene.holds.sure(client, "n", LEASE);
+    void foreignAdvisoryLockBlocksNothing() throws Exception {
+        LockBackend client = fixture.client("client");
+        Hold hold = fixture.holds.sure(client, "n", LEASE);
         String key = " FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 1 AND granted";
         String asOne = server.text("SELECT (classid::bigint << 32) | objid::bigint" + key);
         String asTwo = server.text("SELECT classid::bigint::bit(32)::int || ', ' || objid::bigint::bit(32)::int" + key);
-        assertThat(scene.holds.release(client, hold)).isTrue();
-        try (Connection stranger = scene.store.sql();
-                Statement statement = stranger.createStatement()) {
+        assertThat(fixture.holds.release(client, hold)).isTrue();
+        try (Connection outsider = fixture.store.sql();
+                Statement statement = outsider.createStatement()) {
             statement.execute("SELECT pg_advisory_lock(" + asTwo + ")");
-            Hold next = scene.holds.take(client, "n", LEASE).orElseThrow();
-            assertThat(scene.holds.release(client, next)).isTrue();
+            Hold next = fixture.holds.take(client, "n", LEASE).orElseThrow();
+            assertThat(fixture.holds.release(client, next)).isTrue();
             statement.execute("SELECT pg_advisory_lock(" + asOne + ")");
-            next = scene.holds.sure(client, "n", LEASE);
-            assertThat(scene.holds.renew(client, next)).isTrue();
-            assertThat(scene.holds.take(scene.client("other"), "n", LEASE)).isEmpty();
-            assertThat(scene.holds.release(client, next)).isTrue();
+            next = fixture.holds.sure(client, "n", LEASE);
+            assertThat(fixture.holds.renew(client, next)).isTrue();
+            assertThat(fixture.holds.take(fixture.client("other"), "n", LEASE)).isEmpty();
+            assertThat(fixture.holds.release(client, next)).isTrue();
             statement.execute("SELECT pg_advisory_unlock_all()");
-            assertThat(scene.holds.take(client, "n", LEASE)).isPresent();
+            assertThat(fixture.holds.take(client, "n", LEASE)).isPresent();
         }
     }
 }

@@ -42,7 +42,7 @@ class AdvisoryFailoverTest {
     private static PostgresServer primary;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private Scene scene;
+    private PostgresFixture fixture;
     private TcpProxy replication;
     private PostgresServer standby;
 
@@ -58,10 +58,10 @@ class AdvisoryFailoverTest {
 
     @BeforeEach
     void open() {
-        scene = new Scene(primary);
+        fixture = new PostgresFixture(primary);
         // The first client creates the table.
-        scene.client("first").close();
-        replication = scene.way();
+        fixture.client("first").close();
+        replication = fixture.proxy();
         standby = PostgresServer.standby(replication.port(), SETTINGS);
         await().until(() -> "streaming".equals(primary.text("SELECT state FROM pg_stat_replication")));
     }
@@ -71,7 +71,7 @@ class AdvisoryFailoverTest {
         threads.shutdownNow();
         primary.sql("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()");
         standby.close();
-        scene.close();
+        fixture.close();
     }
 
     private void synchronous() {
@@ -86,41 +86,41 @@ class AdvisoryFailoverTest {
     }
 
     private LockBackend of(PostgresServer server, String client) {
-        return of(scene.url(server.port(), client));
+        return of(fixture.url(server.port(), client));
     }
 
     private LockBackend of(String url) {
-        return Scene.surely(() -> scene.open(url, Scene.SHORT_TIMEOUT));
+        return PostgresFixture.openWithRetry(() -> fixture.open(url, PostgresFixture.SHORT_TIMEOUT));
     }
 
     private Load load(LockBackend... clients) {
-        Load load = new Load(scene.holds, List.of(clients), NAMES, LEASE, Scene.SHORT_TIMEOUT, true);
+        Load load = new Load(fixture.holds, List.of(clients), NAMES, LEASE, PostgresFixture.SHORT_TIMEOUT, true);
         load.awaitService(SERVICE);
         return load;
     }
 
     /** Leases from the dead primary stay exclusive, and tokens keep growing. */
     @Test
-    void synchronousAndTheOldOneIsDead() throws Exception {
+    void synchronousFailoverKeepsLocks() throws Exception {
         synchronous();
         LockBackend client = ofBoth("one");
         try (Load load = load(ofBoth("two"), ofBoth("three"))) {
             List<Hold> held = new ArrayList<>();
             for (int i = 0; i < 4; i++) {
-                held.add(scene.holds.sure(client, "held" + i, LEASE));
+                held.add(fixture.holds.sure(client, "held" + i, LEASE));
             }
-            assertThat(scene.holds.renew(client, held.get(0))).isTrue();
+            assertThat(fixture.holds.renew(client, held.get(0))).isTrue();
             primary.kill();
             standby.promote();
             for (Hold hold : held) {
-                Hold next = scene.holds.sure(client, hold.claim.name(), LEASE);
+                Hold next = fixture.holds.sure(client, hold.claim.name(), LEASE);
                 assertThat(next.token).isGreaterThan(hold.token);
             }
             load.awaitService(SERVICE);
         } finally {
             primary.start();
         }
-        scene.holds.judge(false);
+        fixture.holds.judge(false);
     }
 
     /**
@@ -128,12 +128,12 @@ class AdvisoryFailoverTest {
      * a cancelled wait for the standby lets a commit succeed with a warning.
      */
     @Test
-    void synchronousAndTheOldOneLives() throws Exception {
+    void isolatedPrimaryConfirmsNothing() throws Exception {
         synchronous();
         LockBackend old = of(primary, "old");
         List<Hold> held = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            held.add(scene.holds.sure(old, "held" + i, LEASE));
+            held.add(fixture.holds.sure(old, "held" + i, LEASE));
         }
         AtomicBoolean over = new AtomicBoolean();
         Future<?> cancels = null;
@@ -154,7 +154,7 @@ class AdvisoryFailoverTest {
                 while (held.stream().anyMatch(hold -> System.nanoTime() - hold.until < 0)) {
                     for (Hold hold : held) {
                         try {
-                            boolean unused = scene.holds.renew(old, hold);
+                            boolean unused = fixture.holds.renew(old, hold);
                         } catch (LockStoreException e) {
                             // The renewal's outcome is unknown.
                         }
@@ -167,7 +167,7 @@ class AdvisoryFailoverTest {
                 LockBackend client = of(standby, "new");
                 long before = there.grants(0) + there.grants(1);
                 for (Hold hold : held) {
-                    Hold next = scene.holds.sure(client, hold.claim.name(), LEASE);
+                    Hold next = fixture.holds.sure(client, hold.claim.name(), LEASE);
                     assertThat(next.token).isGreaterThan(hold.token);
                 }
                 renewals.get(30, TimeUnit.SECONDS);
@@ -183,7 +183,7 @@ class AdvisoryFailoverTest {
                 cancels.get(30, TimeUnit.SECONDS);
             }
         }
-        scene.holds.judge(false);
+        fixture.holds.judge(false);
     }
 
     /**
@@ -191,29 +191,29 @@ class AdvisoryFailoverTest {
      * too. Neither exclusion nor tokens are therefore guaranteed across a failover.
      */
     @Test
-    void asynchronous() throws Exception {
+    void asynchronousFailoverAllowsTwoHolders() throws Exception {
         LockBackend old = of(primary, "old");
-        Hold before = scene.holds.sure(old, "n", LEASE);
-        assertThat(scene.holds.release(old, before)).isTrue();
+        Hold before = fixture.holds.sure(old, "n", LEASE);
+        assertThat(fixture.holds.release(old, before)).isTrue();
         await().until(() ->
                 "t".equals(primary.text("SELECT replay_lsn >= pg_current_wal_insert_lsn() FROM pg_stat_replication")));
         // The primary's WAL no longer reaches the standby.
         replication.replies(TcpProxy.Mode.HOLD);
         Duration longer = Duration.ofSeconds(30);
-        Hold first = scene.holds.sure(old, "n", longer);
+        Hold first = fixture.holds.sure(old, "n", longer);
         standby.promote();
         LockBackend client = of(standby, "new");
-        Hold second = scene.holds.sure(client, "n", longer);
+        Hold second = fixture.holds.sure(client, "n", longer);
         assertThat(first.until - second.given).as("both count on it").isPositive();
         // The token still grows, because it is at least the clock, and the servers' clocks agree.
         assertThat(second.token).isGreaterThan(first.token);
-        assertThat(scene.holds.renew(old, first)).isTrue();
-        assertThat(scene.holds.renew(client, second)).isTrue();
+        assertThat(fixture.holds.renew(old, first)).isTrue();
+        assertThat(fixture.holds.renew(client, second)).isTrue();
         // The old primary keeps issuing its own tokens.
-        assertThat(scene.holds.release(old, first)).isTrue();
-        Hold third = scene.holds.sure(old, "n", longer);
+        assertThat(fixture.holds.release(old, first)).isTrue();
+        Hold third = fixture.holds.sure(old, "n", longer);
         assertThat(third.token).isGreaterThan(first.token);
-        assertThat(scene.holds.renew(client, second)).isTrue();
+        assertThat(fixture.holds.renew(client, second)).isTrue();
         assertThat(client.guarantees().exclusionSurvives()).doesNotContain(StoreEvent.FAILOVER);
         assertThat(client.guarantees().tokensSurvive()).doesNotContain(StoreEvent.FAILOVER);
         Claim claim = Holds.claim("m", LEASE);

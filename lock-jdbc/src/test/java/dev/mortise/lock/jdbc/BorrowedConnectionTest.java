@@ -224,8 +224,8 @@ class BorrowedConnectionTest {
                     }
                 }));
 
-        try (LockBackend client =
-                Scene.surely(() -> JdbcLocks.table(stalling, options, context(Duration.ofMillis(500))))) {
+        try (LockBackend client = PostgresFixture.openWithRetry(
+                () -> JdbcLocks.table(stalling, options, context(Duration.ofMillis(500))))) {
             int stalls = 0;
             while (true) {
                 untilStall.set(stalls + 1);

@@ -49,13 +49,13 @@ class BusyTest {
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private SqliteStore store;
-    private Connection stranger;
+    private Connection outsider;
 
     @BeforeEach
     void open(@TempDir Path folder) throws SQLException {
         store = new SqliteStore(folder);
         store.client();
-        stranger = store.sql();
+        outsider = store.sql();
     }
 
     @AfterEach
@@ -65,14 +65,14 @@ class BusyTest {
     }
 
     private void begin(String kind) throws SQLException {
-        try (Statement statement = stranger.createStatement()) {
+        try (Statement statement = outsider.createStatement()) {
             statement.execute("BEGIN " + kind);
         }
     }
 
     private long commit() throws SQLException {
         long before = System.nanoTime();
-        try (Statement statement = stranger.createStatement()) {
+        try (Statement statement = outsider.createStatement()) {
             statement.execute("COMMIT");
         }
         return before;
@@ -87,7 +87,7 @@ class BusyTest {
     }
 
     /** Runs the call while another connection holds the write lock, and commits after the call has waited briefly. */
-    private <T> T meanwhile(String kind, Callable<T> call) throws Exception {
+    private <T> T whileLocked(String kind, Callable<T> call) throws Exception {
         begin(kind);
         Future<T> future = threads.submit(call);
         long start = System.nanoTime();
@@ -100,18 +100,18 @@ class BusyTest {
     /** If the file is busy for less than the call timeout, each call waits and then succeeds. */
     @ParameterizedTest
     @ValueSource(strings = {"IMMEDIATE", "EXCLUSIVE"})
-    void aWhile(String kind) throws Exception {
+    void callsWaitOutABriefLock(String kind) throws Exception {
         LockBackend client = store.client(LONG);
         long begun = System.nanoTime();
-        Grant grant = meanwhile(kind, () -> granted(client, claim("n")));
+        Grant grant = whileLocked(kind, () -> granted(client, claim("n")));
         // The lease counts from the successful attempt, not from the first refused one.
         assertThat(grant.since() - begun).isGreaterThanOrEqualTo(SHORT.toNanos());
         long before = System.nanoTime();
         Grant renewed =
-                meanwhile(kind, () -> client.renew(List.of(grant)).live().get(0));
+                whileLocked(kind, () -> client.renew(List.of(grant)).live().get(0));
         assertThat(renewed.since() - before).isGreaterThanOrEqualTo(SHORT.toNanos());
-        Grant heir = meanwhile(kind, () -> client.adopt(renewed, claim("n")).orElseThrow());
-        assertThat(meanwhile(kind, () -> client.release(heir.claim()))).isTrue();
+        Grant heir = whileLocked(kind, () -> client.adopt(renewed, claim("n")).orElseThrow());
+        assertThat(whileLocked(kind, () -> client.release(heir.claim()))).isTrue();
     }
 
     /**
@@ -119,7 +119,7 @@ class BusyTest {
      */
     @ParameterizedTest
     @ValueSource(strings = {"IMMEDIATE", "EXCLUSIVE"})
-    void tooLong(String kind) throws Exception {
+    void callsTimeOutWithoutEffect(String kind) throws Exception {
         LockBackend client = store.client(SHORT);
         Grant grant = granted(client, claim("held"));
         Claim claim = claim("n");
@@ -149,7 +149,7 @@ class BusyTest {
 
     /** A poll of a held lock does not wait for writers: it only reads. */
     @Test
-    void pollsGoOn() throws Exception {
+    void pollsDoNotWaitForWriters() throws Exception {
         LockBackend client = store.client();
         granted(client, claim("n"));
         assertThat(acquire(client, claim("n"))).isEmpty();
@@ -162,7 +162,7 @@ class BusyTest {
 
     /** An acquire that waits for the write lock does not occupy the connection, so the client's other calls proceed. */
     @Test
-    void waitingHoldsUpNobody() throws Exception {
+    void waitingAcquireBlocksNoOtherCall() throws Exception {
         LockBackend client = store.client(LONG);
         granted(client, claim("held"));
         begin("IMMEDIATE");
@@ -328,14 +328,14 @@ class BusyTest {
     @Test
     void transactionsOfTheCaller() throws Exception {
         LockBackend client = store.client();
-        stranger.setAutoCommit(false);
-        try (Statement statement = stranger.createStatement()) {
+        outsider.setAutoCommit(false);
+        try (Statement statement = outsider.createStatement()) {
             statement.executeQuery("SELECT count(*) FROM mortise_lock").close();
         }
         Grant grant = granted(client, claim("n"));
         assertThat(acquire(store.client(), claim("n"))).isEmpty();
-        stranger.rollback();
+        outsider.rollback();
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
-        assertThat(stranger.getAutoCommit()).isFalse();
+        assertThat(outsider.getAutoCommit()).isFalse();
     }
 }

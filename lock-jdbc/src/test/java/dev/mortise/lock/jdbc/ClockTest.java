@@ -59,7 +59,7 @@ class ClockTest {
      * free.
      */
     @Test
-    void setBack() throws Exception {
+    void backwardStepDoesNotProlongALease() throws Exception {
         Grant grant = granted(a, claim("n", Duration.ofMillis(400)));
         store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR);
         Duration rest = attempt(b, claim("n")).rest().orElseThrow();

@@ -125,7 +125,7 @@ class FenceIsolationTest {
     /** An equal or newer token passes, and an older one fails. A token is recorded only if its transaction commits. */
     @ParameterizedTest
     @MethodSource("isolations")
-    void passes(int isolation) throws SQLException {
+    void onlyCurrentTokensPass(int isolation) throws SQLException {
         try (Connection c = begin(isolation)) {
             for (String resource : List.of("a", "A", "a ", "a\0", "\ud83d\ude00", "%20", "a\\", "a'")) {
                 fence.check(c, resource, 5);

@@ -93,7 +93,7 @@ class FileTest {
 
     /** After another client has recreated a deleted file, the former holder cannot renew in the old one. */
     @Test
-    void deletedAndMadeAnew() throws Exception {
+    void deletedAndRecreated() throws Exception {
         LockBackend a = store.client();
         Grant old = granted(a, claim("n"));
         for (String companion : List.of("", "-wal", "-shm")) {
@@ -168,7 +168,7 @@ class FileTest {
     @ParameterizedTest
     @ValueSource(strings = {"-wal", "-shm"})
     @RealTime
-    void companionDeleted(String companion) throws Exception {
+    void walOrShmFileDeleted(String companion) throws Exception {
         LockBackend a = store.client();
         Grant grant = granted(a, claim("n"));
         Files.delete(Path.of(store.file + companion));
@@ -271,7 +271,7 @@ class FileTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"", ":memory:", "file::memory:", "file:x.db?mode=memory", "file:x.db?nolock=1", ":resource:x"})
-    void memoryExcludesNobody(String path) {
+    void inMemoryAndFileUrisAreRefused(String path) {
         assertThatThrownBy(() -> at(path))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("jdbc:sqlite:/folder/file.db");
@@ -443,7 +443,7 @@ class FileTest {
      * the limit still works.
      */
     @Test
-    void full() throws SQLException {
+    void fullDatabaseFailsWithoutEffect() throws SQLException {
         LockBackend roomy = store.client();
         LockBackend full = at(store.file + "?max_page_count=" + store.number("PRAGMA page_count"));
         Grant held = null;

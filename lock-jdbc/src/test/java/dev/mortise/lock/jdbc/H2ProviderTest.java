@@ -79,7 +79,7 @@ class H2ProviderTest {
 
     /** ServiceLoader finds the provider. Exclusion survives no server crash, failover or clock step. */
     @Test
-    void declares() {
+    void declaresItsGuarantees() {
         assertThat(ServiceLoader.load(BackendProvider.class))
                 .anySatisfy(provider ->
                         assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:h2", H2Dialect.GUARANTEES)));
@@ -146,7 +146,7 @@ class H2ProviderTest {
 
     /** In-memory databases, AUTO_SERVER and case-insensitive collations are refused with advice. */
     @Test
-    void refused() throws Exception {
+    void unsafeDatabasesAreRefused() throws Exception {
         assertThatThrownBy(() -> open("jdbc:h2:mem:x;DB_CLOSE_DELAY=-1", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("in-memory database");
@@ -277,22 +277,22 @@ class H2ProviderTest {
     @Slow("rule 6.5 under SERVER_STOPPED")
     void silentServer() throws IOException {
         int port = Integer.parseInt(store.url.replaceAll(".*:(\\d+)/.*", "$1"));
-        try (TcpProxy way = new TcpProxy(port)) {
+        try (TcpProxy proxy = new TcpProxy(port)) {
             LockBackend far = store.opened(new H2Provider()
                     .open(
                             StoreUri.parse(
-                                    store.url.replaceAll("//.*/", "//127.0.0.1:" + way.port() + "/"),
+                                    store.url.replaceAll("//.*/", "//127.0.0.1:" + proxy.port() + "/"),
                                     Map.of("user", "sa")),
                             context(Duration.ofSeconds(2))));
             Grant grant = granted(far, claim("n"));
-            way.requests(TcpProxy.Mode.HOLD);
+            proxy.requests(TcpProxy.Mode.HOLD);
             Claim late = claim("m");
             Stopwatch watch = Stopwatch.start();
             assertThatThrownBy(() -> far.acquire(late, Duration.ZERO)).isInstanceOf(LockStoreException.class);
             assertThatThrownBy(() -> far.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
             // Each of the two calls may take its call timeout.
             watch.assertWithin(Duration.ofSeconds(4));
-            way.heal();
+            proxy.heal();
             await().ignoreExceptions().until(() -> {
                 far.release(late);
                 return far.renew(List.of(grant)).live().size() == 1;

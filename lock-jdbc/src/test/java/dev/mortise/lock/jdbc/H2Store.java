@@ -89,7 +89,7 @@ final class H2Store extends TestStore {
 
     /** H2 has no such statement: it can lock existing rows, but cannot block inserts or reads. */
     @Override
-    String standstill() {
+    String blockAll() {
         return "";
     }
 

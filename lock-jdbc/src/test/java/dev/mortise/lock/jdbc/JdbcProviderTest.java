@@ -80,7 +80,7 @@ class JdbcProviderTest {
 
     /** Exclusion survives neither a clock step, which can end a lease early, nor the loss of the file. */
     @Test
-    void declares() {
+    void declaresItsGuarantees() {
         Guarantees guarantees = SqliteDialect.GUARANTEES;
         assertThat(guarantees.consistency()).isEqualTo(Consistency.DATABASE);
         assertThat(guarantees.exclusionSurvives())

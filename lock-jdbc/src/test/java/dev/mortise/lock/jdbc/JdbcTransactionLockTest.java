@@ -206,7 +206,7 @@ class JdbcTransactionLockTest {
 
     /** Sixteen transactions race for a new name. One wins, and the others get false without an error. */
     @Test
-    void oneOfMany() throws Exception {
+    void oneContenderWinsANewName() throws Exception {
         int starters = 16;
         CyclicBarrier barrier = new CyclicBarrier(starters);
         AtomicInteger winners = new AtomicInteger();
@@ -239,7 +239,7 @@ class JdbcTransactionLockTest {
      * gets the lock in turn, and none sees a deadlock.
      */
     @Test
-    void allOfMany() throws Exception {
+    void allWaitersGetANewNameInTurn() throws Exception {
         int starters = 16;
         CyclicBarrier barrier = new CyclicBarrier(starters);
         AtomicInteger inside = new AtomicInteger();
@@ -332,11 +332,11 @@ class JdbcTransactionLockTest {
                 execute(c, "SET " + setting);
             }
             c.commit();
-            List<String> before = database.shown(c);
+            List<String> before = database.currentSettings(c);
             c.commit();
             lock.acquire(holder, "a");
             assertThat(lock.tryAcquire(c, "a", Duration.ofMillis(120))).isFalse();
-            assertThat(database.shown(c)).isEqualTo(before);
+            assertThat(database.currentSettings(c)).isEqualTo(before);
             c.rollback();
             long start = System.nanoTime();
             Future<Boolean> waits = threads.submit(() -> lock.tryAcquire(c, "a", LONG));
@@ -345,9 +345,9 @@ class JdbcTransactionLockTest {
             assertThat(waits).isNotDone();
             holder.commit();
             assertThat(waits.get(60, TimeUnit.SECONDS)).isTrue();
-            assertThat(database.shown(c)).isEqualTo(before);
+            assertThat(database.currentSettings(c)).isEqualTo(before);
             c.commit();
-            assertThat(database.shown(c)).isEqualTo(before);
+            assertThat(database.currentSettings(c)).isEqualTo(before);
         }
     }
 
@@ -374,7 +374,7 @@ class JdbcTransactionLockTest {
      */
     @Test
     @RealTime
-    void namesAreApart() throws Exception {
+    void namesAreIndependent() throws Exception {
         List<String> names = List.of(
                 "m",
                 "a",
@@ -528,7 +528,7 @@ class JdbcTransactionLockTest {
                         Connection c = begin(isolation)) {
                     if (readsBefore) {
                         // Read another table, because SERIALIZABLE could lock the row that the holder changes.
-                        number(c, "SELECT count(*) FROM " + database.another());
+                        number(c, "SELECT count(*) FROM " + database.untouchedTable());
                     }
                     lock.acquire(holder, "a");
                     if (!kind.serves(isolation, readsBefore)) {
@@ -553,7 +553,7 @@ class JdbcTransactionLockTest {
 
     /** As documented, the lock ends at a rollback to an earlier savepoint, and at a statement that commits. */
     @Test
-    void whatElseEndsIt() throws Exception {
+    void savepointRollbackAndImplicitCommitEndTheLock() throws Exception {
         try (Connection c = begin()) {
             Savepoint before = c.setSavepoint();
             lock.acquire(c, "a");

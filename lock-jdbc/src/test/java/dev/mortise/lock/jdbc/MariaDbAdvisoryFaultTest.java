@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 
 /** Runs the advisory fault tests on MariaDB, and tests calls that fail after they have had an effect in the server. */
 @RealTime
-class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
+class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
     private static final List<String> CLIENTS = List.of("one", "two", "three");
 
     private static MariaDbServer server;
@@ -47,33 +47,33 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
     }
 
     @Override
-    AdvisoryScene scene() {
-        return new MariaDbScene(server);
+    AdvisoryFixture fixture() {
+        return new MariaDbFixture(server);
     }
 
-    private void nothingIsLeft(AdvisoryScene scene) {
+    private void awaitNoKeys(AdvisoryFixture fixture) {
         Stopwatch watch = Stopwatch.start();
         await().pollInterval(Duration.ofMillis(10))
                 .until(() -> CLIENTS.stream()
-                        .allMatch(client -> scene.sessions(client, true).isEmpty()));
+                        .allMatch(client -> fixture.sessions(client, true).isEmpty()));
         // The bound is a lease of 2 s plus the server's lag. A key that stays for a lease of 30 s exceeds it.
         watch.assertWithin(Duration.ofSeconds(4));
     }
 
     /** Kills statements and sessions at random. No advisory lock is left afterwards. */
     @Test
-    void brokenOffAtAnyMoment() throws Exception {
+    void randomCancellationsLeaveNoKey() throws Exception {
         ExecutorService threads = Executors.newCachedThreadPool();
-        try (AdvisoryScene scene = scene()) {
+        try (AdvisoryFixture fixture = fixture()) {
             List<LockBackend> clients = new ArrayList<>();
             for (String client : CLIENTS) {
-                clients.add(scene.client(client));
+                clients.add(fixture.client(client));
             }
             AtomicBoolean over = new AtomicBoolean();
             AtomicInteger killed = new AtomicInteger();
             Future<?> kills = threads.submit(() -> kill(over, killed));
             try (Load load = new Load(
-                    scene.holds,
+                    fixture.holds,
                     clients,
                     List.of("a", "b", "c"),
                     Duration.ofSeconds(2),
@@ -86,8 +86,8 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
                 kills.get(20, TimeUnit.SECONDS);
                 load.awaitService(Duration.ofSeconds(30));
             }
-            nothingIsLeft(scene);
-            scene.sound();
+            awaitNoKeys(fixture);
+            fixture.assertSafeHistory();
         } finally {
             threads.shutdownNow();
         }
@@ -123,29 +123,29 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaults {
      * lock is freed while the row is still locked. The same client can acquire afterwards.
      */
     @Test
-    void theRowIsLocked() throws Exception {
-        try (AdvisoryScene scene = scene()) {
-            LockBackend client = scene.hurriedClient("one");
+    void lockedRowFailsTheAcquireAndFreesTheKey() throws Exception {
+        try (AdvisoryFixture fixture = fixture()) {
+            LockBackend client = fixture.shortTimeoutClient("one");
             Duration longer = Duration.ofSeconds(30);
-            Hold before = scene.holds.sure(client, "n", longer);
-            assertThat(scene.holds.release(client, before)).isTrue();
+            Hold before = fixture.holds.sure(client, "n", longer);
+            assertThat(fixture.holds.release(client, before)).isTrue();
             Claim claim = Holds.claim("n", longer);
-            try (Connection stranger = scene.store().sql();
-                    Statement statement = stranger.createStatement()) {
-                stranger.setAutoCommit(false);
+            try (Connection outsider = fixture.store().sql();
+                    Statement statement = outsider.createStatement()) {
+                outsider.setAutoCommit(false);
                 statement
                         .executeQuery("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE")
                         .close();
                 assertThatThrownBy(() -> client.acquire(claim, Duration.ZERO)).isInstanceOf(LockStoreException.class);
-                nothingIsLeft(scene);
-                stranger.rollback();
+                awaitNoKeys(fixture);
+                outsider.rollback();
             }
             assertThat(client.release(claim)).isFalse();
-            Hold after = scene.holds.sure(client, "n", longer);
+            Hold after = fixture.holds.sure(client, "n", longer);
             assertThat(after.token).isGreaterThan(before.token);
-            assertThat(scene.holds.release(client, after)).isTrue();
-            nothingIsLeft(scene);
-            scene.sound();
+            assertThat(fixture.holds.release(client, after)).isTrue();
+            awaitNoKeys(fixture);
+            fixture.assertSafeHistory();
         }
     }
 }

@@ -83,7 +83,7 @@ class MariaDbAdvisoryTest {
     }
 
     /** Returns the id of the session that has the name's key, or 0 if none has. */
-    private long having(String name) {
+    private long keyHolder(String name) {
         try {
             return store.number("SELECT IFNULL(IS_USED_LOCK('" + key(name) + "'), 0)");
         } catch (SQLException e) {
@@ -102,9 +102,9 @@ class MariaDbAdvisoryTest {
     }
 
     private void terminate(String name) throws SQLException {
-        long id = having(name);
+        long id = keyHolder(name);
         store.change("KILL CONNECTION " + id);
-        await().until(() -> having(name) != id);
+        await().until(() -> keyHolder(name) != id);
     }
 
     private Future<Attempt> waiter(LockBackend backend, Claim claim) {
@@ -122,7 +122,7 @@ class MariaDbAdvisoryTest {
      * different in each database.
      */
     @Test
-    void keysAreForEver() {
+    void keyDerivationIsStable() {
         assertThat(NamedLockDialect.key("app", LockTable.DEFAULT_NAME, "invoice-42"))
                 .isEqualTo("mortise_4fec7c7f1e3a391c799d3891002b0b352f794f33");
         assertThat(NamedLockDialect.key("app", LockTable.DEFAULT_NAME, "a".repeat(1536)))
@@ -134,7 +134,7 @@ class MariaDbAdvisoryTest {
 
     /** Locks in two databases do not exclude each other, although GET_LOCK is server-wide. */
     @Test
-    void databasesAreApart() throws Exception {
+    void databasesAreIndependent() throws Exception {
         try (MariaDbStore other = new MariaDbStore(server, "advisory")) {
             granted(client, claim("n"));
             granted(other.client(), claim("n"));
@@ -144,26 +144,26 @@ class MariaDbAdvisoryTest {
 
     /** A claim takes its key once, however often the acquire is repeated, so one release frees it. */
     @Test
-    void oneKeyAClaim() {
+    void claimTakesItsKeyOnce() {
         Claim claim = claim("n");
         Grant grant = granted(client, claim);
-        long session = having("n");
+        long session = keyHolder("n");
         assertThat(session).isPositive();
         for (int i = 0; i < 3; i++) {
             assertThat(granted(client, claim).token()).isEqualTo(grant.token());
         }
         granted(client, claim("m"));
-        assertThat(having("n")).isEqualTo(session).isNotEqualTo(having("m"));
+        assertThat(keyHolder("n")).isEqualTo(session).isNotEqualTo(keyHolder("m"));
         assertThat(client.release(claim)).isTrue();
-        assertThat(having("n")).isZero();
+        assertThat(keyHolder("n")).isZero();
         assertThat(client.release(claim)).isFalse();
     }
 
     /** Another application's lock on the same key neither blocks the grant nor allows a second one. */
     @Test
-    void aStrangersKey() throws Exception {
-        try (Connection stranger = store.sql();
-                Statement statement = stranger.createStatement()) {
+    void foreignAdvisoryLockBlocksNothing() throws Exception {
+        try (Connection outsider = store.sql();
+                Statement statement = outsider.createStatement()) {
             statement.execute("SELECT GET_LOCK('" + key("n") + "', 0)");
             Grant grant = granted(client, claim("n"));
             assertThat(acquire(rival, claim("n"))).isEmpty();
@@ -265,13 +265,13 @@ class MariaDbAdvisoryTest {
     @Test
     void killedUnderALiveHolder() throws Exception {
         Grant grant = granted(client, claim("n"));
-        long before = having("n");
+        long before = keyHolder("n");
         terminate("n");
         assertThat(acquire(rival, claim("n"))).isEmpty();
         Future<Attempt> waiter = waiter(rival, claim("n"));
         Grant renewed = client.renew(List.of(grant)).live().get(0);
         assertThat(renewed.token()).isEqualTo(grant.token());
-        assertThat(having("n")).isNotEqualTo(before);
+        assertThat(keyHolder("n")).isNotEqualTo(before);
         assertThat(waiter).isNotDone();
         assertThat(client.release(grant.claim())).isTrue();
         assertThat(grant(waiter).token()).isGreaterThan(grant.token());
@@ -284,19 +284,19 @@ class MariaDbAdvisoryTest {
     @Test
     @RealTime
     void cutOff() throws Exception {
-        try (TcpProxy way = new TcpProxy(server.port())) {
+        try (TcpProxy proxy = new TcpProxy(server.port())) {
             LockBackend far = store.opened(new MariaDbProvider()
                     .open(
                             StoreUri.parse(
-                                    "jdbc:mariadb://127.0.0.1:" + way.port() + "/" + store.database,
+                                    "jdbc:mariadb://127.0.0.1:" + proxy.port() + "/" + store.database,
                                     Map.of("user", "test")),
                             context(CALL_TIMEOUT)));
             Duration lease = Duration.ofSeconds(2);
             Grant grant = granted(far, claim("n", lease));
             Stopwatch watch = Stopwatch.start();
-            way.requests(TcpProxy.Mode.DROP);
-            way.replies(TcpProxy.Mode.DROP);
-            assertThat(having("n")).isPositive();
+            proxy.requests(TcpProxy.Mode.DROP);
+            proxy.replies(TcpProxy.Mode.DROP);
+            assertThat(keyHolder("n")).isPositive();
             Future<Attempt> waiter = waiter(rival, claim("n"));
             Grant next = grant(waiter);
             assertThat(next.token()).isGreaterThan(grant.token());
@@ -305,12 +305,12 @@ class MariaDbAdvisoryTest {
             assertThat(System.nanoTime() - grant.since()).isGreaterThanOrEqualTo(lease.toNanos());
             assertThat(rival.release(next.claim())).isTrue();
 
-            way.heal();
+            proxy.heal();
             LockBackend again = store.client();
             granted(again, claim("m", lease));
-            long session = having("m");
+            long session = keyHolder("m");
             again.close();
-            await().until(() -> having("m") != session);
+            await().until(() -> keyHolder("m") != session);
             await().until(() -> acquire(rival, claim("m")).isPresent());
         }
     }
@@ -318,19 +318,19 @@ class MariaDbAdvisoryTest {
     /** The row is free while a dead session still has the key: the lock is granted. */
     @Test
     void freeRowWithADeadSessionsKey() throws Exception {
-        try (TcpProxy way = new TcpProxy(server.port())) {
+        try (TcpProxy proxy = new TcpProxy(server.port())) {
             LockBackend far = store.opened(new MariaDbProvider()
                     .open(
                             StoreUri.parse(
-                                    "jdbc:mariadb://127.0.0.1:" + way.port() + "/" + store.database,
+                                    "jdbc:mariadb://127.0.0.1:" + proxy.port() + "/" + store.database,
                                     Map.of("user", "test")),
                             context(CALL_TIMEOUT)));
             Grant grant = granted(far, claim("n"));
-            way.requests(TcpProxy.Mode.DROP);
-            way.replies(TcpProxy.Mode.DROP);
+            proxy.requests(TcpProxy.Mode.DROP);
+            proxy.replies(TcpProxy.Mode.DROP);
             // Release the row, as the holder's client would over another connection.
             assertThat(rival.release(grant.claim())).isTrue();
-            assertThat(having("n")).isPositive();
+            assertThat(keyHolder("n")).isPositive();
             assertThat(acquire(rival, claim("n"))).isPresent();
         }
     }

@@ -93,7 +93,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
 
     /** ServiceLoader finds the provider with its options and guarantees. The default strategy is {@code advisory}. */
     @Test
-    void declares() {
+    void declaresItsGuarantees() {
         assertThat(ServiceLoader.load(BackendProvider.class)).anySatisfy(provider -> {
             assertThat(provider).isInstanceOf(MariaDbProvider.class);
             assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:mariadb", MariaDbAdvisoryDialect.GUARANTEES));
@@ -144,7 +144,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
 
     /** A closed port, a malformed port and a missing database each fail, without showing the password. */
     @Test
-    void nothingThere() throws IOException {
+    void missingServerOrDatabaseIsReported() throws IOException {
         int port = Ports.free();
         Map<String, String> options = Map.of("user", "test", "password", "s3cret");
         assertThatThrownBy(() -> open("jdbc:mariadb://127.0.0.1:" + port + "/db", options))
@@ -230,7 +230,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 "sync_binlog = 0",
                 "sync_binlog = 100"
             })
-    void serversThatMayForget(String setting) throws Exception {
+    void nonDurableServersDeclareLess(String setting) throws Exception {
         LockBackend before = store.client();
         server.sql("SET GLOBAL " + setting);
         try (MariaDbStore own = new MariaDbStore(server, "advisory")) {
@@ -248,7 +248,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
 
     /** A server is refused if it is read-only, is a replica, or has a statement-based binary log. */
     @Test
-    void serversThatCannot() {
+    void readOnlyAndReplicaServersAreRefused() {
         store.client();
         for (List<String> each : List.of(
                 List.of("SET GLOBAL read_only = 1", "SET GLOBAL read_only = 0", "primary"),

@@ -254,7 +254,7 @@ class MariaDbSettingsTest {
      * Even in a small table, a renewal reads only its own rows. A scan would lock rows that other clients are renewing.
      */
     @Test
-    void renewalsLookAtTheirOwnRows() throws Exception {
+    void renewalsReadOnlyTheirOwnRows() throws Exception {
         LockBackend client = open("", "table");
         granted(client, claim("a"));
         granted(client, claim("b"));
@@ -279,7 +279,7 @@ class MariaDbSettingsTest {
     }
 
     /** Returns how many statements the server received during the action, excluding those of the measurement. */
-    private long questions(Act act) throws Exception {
+    private long statementCount(Act act) throws Exception {
         // Measure the cost of reading the counter itself.
         long before = status("QUESTIONS");
         long asking = status("QUESTIONS") - before;
@@ -300,12 +300,12 @@ class MariaDbSettingsTest {
     void statements() throws Exception {
         LockBackend client = open("", "table");
         Claim claim = claim("n");
-        assertThat(questions(() -> granted(client, claim))).isEqualTo(1);
-        assertThat(questions(() -> granted(client, claim))).isEqualTo(1);
+        assertThat(statementCount(() -> granted(client, claim))).isEqualTo(1);
+        assertThat(statementCount(() -> granted(client, claim))).isEqualTo(1);
         Grant grant = granted(client, claim);
-        assertThat(questions(() -> client.renew(List.of(grant)))).isEqualTo(1);
-        assertThat(questions(() -> acquire(client, claim("n")))).isEqualTo(2);
-        assertThat(questions(() -> {
+        assertThat(statementCount(() -> client.renew(List.of(grant)))).isEqualTo(1);
+        assertThat(statementCount(() -> acquire(client, claim("n")))).isEqualTo(2);
+        assertThat(statementCount(() -> {
                     for (int i = 0; i < 50; i++) {
                         assertThat(acquire(client, claim("n"))).isEmpty();
                     }
@@ -313,16 +313,18 @@ class MariaDbSettingsTest {
                 .isEqualTo(50);
         Grant heir = client.adopt(grant, claim("n")).orElseThrow();
         Claim last = claim("n");
-        assertThat(questions(() -> client.adopt(heir, last))).isEqualTo(1);
-        assertThat(questions(() -> client.holder("n"))).isEqualTo(1);
-        assertThat(questions(() -> assertThat(client.release(last)).isTrue())).isEqualTo(1);
+        assertThat(statementCount(() -> client.adopt(heir, last))).isEqualTo(1);
+        assertThat(statementCount(() -> client.holder("n"))).isEqualTo(1);
+        assertThat(statementCount(() -> assertThat(client.release(last)).isTrue()))
+                .isEqualTo(1);
         // A release that finds no live claim sends a second statement to clear an expired one.
-        assertThat(questions(() -> assertThat(client.release(last)).isFalse())).isEqualTo(2);
+        assertThat(statementCount(() -> assertThat(client.release(last)).isFalse()))
+                .isEqualTo(2);
         List<Grant> many = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
             many.add(granted(client, claim("n" + i, Duration.ofMinutes(10))));
         }
-        assertThat(questions(() -> assertThat(client.renew(many).live()).hasSize(1000)))
+        assertThat(statementCount(() -> assertThat(client.renew(many).live()).hasSize(1000)))
                 .isEqualTo(1);
         LockBackend loser = open("", "table");
         acquire(loser, claim("n1"));
@@ -358,8 +360,8 @@ class MariaDbSettingsTest {
                 granted(a, claim);
                 granted(b, claim);
             }
-            assertThat(questions(() -> granted(a, claim))).isEqualTo(4);
-            assertThat(questions(() -> granted(b, claim))).isEqualTo(2);
+            assertThat(statementCount(() -> granted(a, claim))).isEqualTo(4);
+            assertThat(statementCount(() -> granted(b, claim))).isEqualTo(2);
         }
     }
 

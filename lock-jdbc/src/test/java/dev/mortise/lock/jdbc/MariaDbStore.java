@@ -79,7 +79,7 @@ final class MariaDbStore extends ServerStore {
 
     /** Locks the table, because renewals skip locked rows and lookups do not wait for them. */
     @Override
-    String standstill() {
+    String blockAll() {
         return "LOCK TABLES mortise_lock WRITE";
     }
 

@@ -37,7 +37,7 @@ class PgBouncerTest {
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private Scene scene;
+    private PostgresFixture fixture;
 
     @BeforeAll
     static void start() {
@@ -51,23 +51,23 @@ class PgBouncerTest {
 
     @BeforeEach
     void open() {
-        scene = new Scene(server);
+        fixture = new PostgresFixture(server);
         // The first client creates the table.
-        scene.client("first").close();
+        fixture.client("first").close();
     }
 
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
         try {
-            scene.sound();
+            fixture.assertSafeHistory();
         } finally {
-            scene.close();
+            fixture.close();
         }
     }
 
     private LockBackend through(PgBouncer bouncer, String client) {
-        return scene.open(scene.url(bouncer.port(), client), Duration.ofSeconds(3));
+        return fixture.open(fixture.url(bouncer.port(), client), Duration.ofSeconds(3));
     }
 
     /**
@@ -88,15 +88,15 @@ class PgBouncerTest {
                         .hasMessageContaining("pool_mode=session")
                         .hasMessageContaining("strategy=table");
             }
-            assertThat(scene.advisoryLocks()).isZero();
+            assertThat(fixture.advisoryLocks()).isZero();
             // Strategy table needs no session state.
-            LockBackend table = scene.open(
-                    scene.url(bouncer.port(), "table") + "&prepareThreshold=0",
-                    Map.of("strategy", "table", "schema", scene.schema(), "user", "test"),
+            LockBackend table = fixture.open(
+                    fixture.url(bouncer.port(), "table") + "&prepareThreshold=0",
+                    Map.of("strategy", "table", "schema", fixture.schema(), "user", "test"),
                     Duration.ofSeconds(3));
-            Hold hold = scene.holds.sure(table, "n", LEASE);
-            assertThat(scene.holds.renew(table, hold)).isTrue();
-            assertThat(scene.holds.release(table, hold)).isTrue();
+            Hold hold = fixture.holds.sure(table, "n", LEASE);
+            assertThat(fixture.holds.renew(table, hold)).isTrue();
+            assertThat(fixture.holds.release(table, hold)).isTrue();
         }
     }
 
@@ -115,7 +115,7 @@ class PgBouncerTest {
             for (int t = 0; t < 4; t++) {
                 others.add(threads.submit(() -> {
                     try (java.sql.Connection connection = java.sql.DriverManager.getConnection(
-                                    scene.url(bouncer.port(), "app") + "&user=test&prepareThreshold=0");
+                                    fixture.url(bouncer.port(), "app") + "&user=test&prepareThreshold=0");
                             java.sql.Statement statement = connection.createStatement()) {
                         while (!over.get()) {
                             statement.execute("SELECT pg_sleep(random() / 500)");
@@ -136,7 +136,7 @@ class PgBouncerTest {
             for (Future<?> each : others) {
                 each.get(20, TimeUnit.SECONDS);
             }
-            assertThat(scene.advisoryLocks()).isZero();
+            assertThat(fixture.advisoryLocks()).isZero();
         }
     }
 
@@ -150,34 +150,34 @@ class PgBouncerTest {
                 "default_pool_size = 12",
                 reset,
                 "ignore_startup_parameters = extra_float_digits,options")) {
-            LockBackend one = Scene.surely(() -> through(bouncer, "one"));
-            LockBackend two = Scene.surely(() -> through(bouncer, "two"));
-            LockBackend direct = scene.client("direct");
-            Hold first = scene.holds.sure(one, "n", LEASE);
-            assertThat(scene.holds.take(two, "n", LEASE)).isEmpty();
-            assertThat(scene.holds.take(direct, "n", LEASE)).isEmpty();
-            assertThat(scene.holds.renew(one, first)).isTrue();
+            LockBackend one = PostgresFixture.openWithRetry(() -> through(bouncer, "one"));
+            LockBackend two = PostgresFixture.openWithRetry(() -> through(bouncer, "two"));
+            LockBackend direct = fixture.client("direct");
+            Hold first = fixture.holds.sure(one, "n", LEASE);
+            assertThat(fixture.holds.take(two, "n", LEASE)).isEmpty();
+            assertThat(fixture.holds.take(direct, "n", LEASE)).isEmpty();
+            assertThat(fixture.holds.renew(one, first)).isTrue();
             // The second client waits in the server's queue.
             Future<Attempt> waiting =
                     threads.submit(() -> two.acquire(Holds.claim("n", LEASE), Duration.ofSeconds(20)));
-            assertThat(scene.holds.release(one, first)).isTrue();
+            assertThat(fixture.holds.release(one, first)).isTrue();
             Attempt attempt = waiting.get(20, TimeUnit.SECONDS);
             assertThat(attempt.grant()).isPresent();
             assertThat(attempt.grant().orElseThrow().token()).isGreaterThan(first.token);
             assertThat(two.release(attempt.grant().orElseThrow().claim())).isTrue();
             // A holder closes without releasing. Its session returns to the pool, but must not keep the lock beyond the
             // lease.
-            LockBackend three = Scene.surely(() -> through(bouncer, "three"));
-            Hold left = scene.holds.sure(three, "n", LEASE);
+            LockBackend three = PostgresFixture.openWithRetry(() -> through(bouncer, "three"));
+            Hold left = fixture.holds.sure(three, "n", LEASE);
             three.close();
             Stopwatch closed = Stopwatch.start();
-            Hold next = scene.holds.sure(two, "n", LEASE);
+            Hold next = fixture.holds.sure(two, "n", LEASE);
             closed.assertWithin(LEASE.plusSeconds(2));
             assertThat(next.token).isGreaterThan(left.token);
-            assertThat(scene.holds.release(two, next)).isTrue();
+            assertThat(fixture.holds.release(two, next)).isTrue();
             // Exclusion holds while clients reuse each other's sessions.
             try (Load load = new Load(
-                    scene.holds,
+                    fixture.holds,
                     List.of(one, two, direct),
                     List.of("a", "b"),
                     Duration.ofSeconds(2),
@@ -188,7 +188,7 @@ class PgBouncerTest {
             }
         }
         // At the latest, the server's idle timeout frees the remaining keys.
-        await().until(() -> scene.advisoryLocks() == 0);
+        await().until(() -> fixture.advisoryLocks() == 0);
     }
 
     /**
@@ -202,16 +202,16 @@ class PgBouncerTest {
                         "default_pool_size = 12",
                         "server_reset_query =",
                         "ignore_startup_parameters = extra_float_digits,options");
-                TcpProxy way = new TcpProxy(bouncer.port())) {
-            LockBackend cut = scene.open(scene.url(way.port(), "cut"), Duration.ofSeconds(3));
-            LockBackend direct = scene.client("direct");
-            Hold first = scene.holds.sure(cut, "n", LEASE);
-            way.requests(TcpProxy.Mode.HOLD);
-            way.replies(TcpProxy.Mode.HOLD);
+                TcpProxy proxy = new TcpProxy(bouncer.port())) {
+            LockBackend cut = fixture.open(fixture.url(proxy.port(), "cut"), Duration.ofSeconds(3));
+            LockBackend direct = fixture.client("direct");
+            Hold first = fixture.holds.sure(cut, "n", LEASE);
+            proxy.requests(TcpProxy.Mode.HOLD);
+            proxy.replies(TcpProxy.Mode.HOLD);
             Stopwatch gone = Stopwatch.start();
-            await().pollInterval(Duration.ofMillis(10)).until(() -> scene.advisoryLocks() == 0);
+            await().pollInterval(Duration.ofMillis(10)).until(() -> fixture.advisoryLocks() == 0);
             gone.assertWithin(LEASE.plusSeconds(1));
-            Hold next = scene.holds.sure(direct, "n", LEASE);
+            Hold next = fixture.holds.sure(direct, "n", LEASE);
             gone.assertWithin(LEASE.plusSeconds(2));
             assertThat(next.token).isGreaterThan(first.token);
         }

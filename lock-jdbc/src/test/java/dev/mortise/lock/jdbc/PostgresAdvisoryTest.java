@@ -95,7 +95,7 @@ class PostgresAdvisoryTest {
         }
     }
 
-    private long having(String name) {
+    private long keyHolders(String name) {
         return number("SELECT count(*) " + locks(name, true));
     }
 
@@ -106,7 +106,7 @@ class PostgresAdvisoryTest {
     /** Ends the session that has the key, if the server has not done so itself, and returns when it has ended. */
     private void terminate(String name) {
         number("SELECT pg_terminate_backend(pid, 10000)::int " + locks(name, true));
-        assertThat(having(name)).isZero();
+        assertThat(keyHolders(name)).isZero();
     }
 
     private LockBackend losing(Predicate<String> loses) {
@@ -125,7 +125,7 @@ class PostgresAdvisoryTest {
 
     /** The derivation of a key must never change, or two versions would wait in different queues. */
     @Test
-    void keysAreForEver() {
+    void keyDerivationIsStable() {
         assertThat(AdvisoryDialect.hash("public", LockTable.DEFAULT_NAME, "invoice-42"))
                 .isEqualTo(-7237136346490622620L);
         assertThat(AdvisoryDialect.hash("public", LockTable.DEFAULT_NAME, "a"))
@@ -134,9 +134,9 @@ class PostgresAdvisoryTest {
 
     /** Another application's lock on the same key only delays the grant briefly. */
     @Test
-    void aStrangersKey() throws Exception {
-        try (Connection stranger = store.sql();
-                Statement statement = stranger.createStatement()) {
+    void foreignAdvisoryLockBlocksNothing() throws Exception {
+        try (Connection outsider = store.sql();
+                Statement statement = outsider.createStatement()) {
             statement.execute("SELECT pg_advisory_lock(" + key("n") + ")");
             Claim claim = claim("n");
             Grant grant = granted(client, claim);
@@ -145,11 +145,11 @@ class PostgresAdvisoryTest {
             assertThat(client.release(claim)).isTrue();
             grant(waiter(rival, claim("n"), LONG));
             // The other application still has its advisory lock.
-            assertThat(having("n")).isEqualTo(1);
+            assertThat(keyHolders("n")).isEqualTo(1);
             // The same bits, given as two numbers, are a different key.
             statement.execute("SELECT pg_advisory_lock(" + (int) (key("m") >> 32) + ", " + (int) key("m") + ")");
             granted(client, claim("m"));
-            assertThat(having("m")).isEqualTo(1);
+            assertThat(keyHolders("m")).isEqualTo(1);
         }
     }
 
@@ -167,19 +167,19 @@ class PostgresAdvisoryTest {
         Grant grant = granted(client, claim);
         for (int i = 0; i < 3; i++) {
             terminate("n");
-            assertThat(having("n")).isZero();
+            assertThat(keyHolders("n")).isZero();
             Attempt refused = attempt(rival, claim("n"));
             assertThat(refused.grant()).isEmpty();
             TestStore.assertRestOfLease(refused.rest().orElseThrow(), watch);
             // The refused client has unlocked the key.
-            assertThat(having("n")).isZero();
+            assertThat(keyHolders("n")).isZero();
             assertThat(client.renew(List.of(grant)).live())
                     .singleElement()
                     .satisfies(live -> assertThat(live.token()).isEqualTo(grant.token()));
-            assertThat(having("n")).isEqualTo(1);
+            assertThat(keyHolders("n")).isEqualTo(1);
         }
         assertThat(client.release(claim)).isTrue();
-        assertThat(having("n")).isZero();
+        assertThat(keyHolders("n")).isZero();
         assertThat(granted(rival, claim("n")).token()).isGreaterThan(grant.token());
     }
 
@@ -198,7 +198,7 @@ class PostgresAdvisoryTest {
         await().until(() -> waiting("n") == 1);
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
         number("SELECT pg_terminate_backend(pid, 10000)::int " + locks("n", true));
-        await().until(() -> having("n") == 1 && waiting("n") == 0);
+        await().until(() -> keyHolders("n") == 1 && waiting("n") == 0);
         long end = grant.since() + lease.toNanos() + TimeUnit.MILLISECONDS.toNanos(500);
         Grant renewed = grant;
         while (System.nanoTime() - end < 0) {
@@ -211,7 +211,7 @@ class PostgresAdvisoryTest {
         assertThat(client.release(held)).isTrue();
         assertThat(grant(waiter).token()).isGreaterThan(grant.token());
         assertThat(rival.release(next)).isTrue();
-        assertThat(having("n")).isZero();
+        assertThat(keyHolders("n")).isZero();
     }
 
     /**
@@ -220,7 +220,7 @@ class PostgresAdvisoryTest {
      */
     @Test
     @RealTime
-    void orphansInARow() throws Exception {
+    void successiveOrphanedLeasesExpire() throws Exception {
         long token = 0;
         for (Duration lease : List.of(Duration.ofMillis(1200), Duration.ofMillis(600), Duration.ofMillis(900))) {
             Grant grant = grant(waiter(client, claim("n", lease), LONG));
@@ -241,8 +241,8 @@ class PostgresAdvisoryTest {
     void silentHolderLosesKeyAndRow() throws Exception {
         long before = System.nanoTime();
         Grant grant = granted(client, claim("n", SHORT));
-        assertThat(having("n")).isEqualTo(1);
-        await().pollInterval(Duration.ofMillis(5)).until(() -> having("n") == 0);
+        assertThat(keyHolders("n")).isEqualTo(1);
+        await().pollInterval(Duration.ofMillis(5)).until(() -> keyHolders("n") == 0);
         assertThat(System.nanoTime() - before).isGreaterThan(SHORT.toNanos());
         // An acquire without patience then succeeds.
         await().pollInterval(Duration.ofMillis(5))
@@ -259,13 +259,13 @@ class PostgresAdvisoryTest {
         Claim claim = claim("n", Duration.ofMinutes(10));
         Grant cutOff = granted(client, claim);
         assertThat(rival.release(claim)).isTrue();
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
         Grant next = grant(waiter(rival, claim("n"), Duration.ofMillis(patience)));
         assertThat(next.token()).isGreaterThan(cutOff.token());
         assertThat(client.renew(List.of(cutOff)).ended()).hasSize(1);
-        await().until(() -> having("n") == 0);
+        await().until(() -> keyHolders("n") == 0);
         assertThat(rival.renew(List.of(next)).live()).hasSize(1);
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
     }
 
     /**
@@ -273,7 +273,7 @@ class PostgresAdvisoryTest {
      * renewal fails.
      */
     @Test
-    void lateKey() throws Exception {
+    void expiredRowIsGrantedDespiteItsKey() throws Exception {
         Grant late = granted(client, claim("n"));
         store.expire("n");
         Claim claim = claim("n");
@@ -281,11 +281,11 @@ class PostgresAdvisoryTest {
         assertThat(next.token()).isGreaterThan(late.token());
         assertThat(client.renew(List.of(late)).ended()).containsExactly(late);
         // The former holder closes its session, whose server process ends a moment later.
-        await().until(() -> having("n") == 0);
+        await().until(() -> keyHolders("n") == 0);
         assertThat(client.release(late.claim())).isFalse();
         // The new holder takes the key at its first renewal.
         assertThat(rival.renew(List.of(next)).live()).hasSize(1);
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
         assertThat(rival.release(claim)).isTrue();
     }
 
@@ -294,7 +294,7 @@ class PostgresAdvisoryTest {
     /** A grant commits, but its response is lost. A retry returns the same grant, and a release frees the lock. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void answerOfAGrantLost(boolean again) {
+    void lostGrantResponse(boolean again) {
         AtomicBoolean lose = new AtomicBoolean(true);
         LockBackend unlucky = losing(sql -> sql.contains("INSERT INTO") && lose.getAndSet(false));
         Claim claim = claim("n");
@@ -308,13 +308,13 @@ class PostgresAdvisoryTest {
             assertThat(granted(unlucky, claim).token()).isEqualTo(token);
         }
         assertThat(unlucky.release(claim)).isTrue();
-        await().until(() -> having("n") == 0);
+        await().until(() -> keyHolders("n") == 0);
         assertThat(granted(rival, claim("n")).token()).isGreaterThan(token);
     }
 
     /** A release whose response is lost reports an unknown outcome. A retry returns false, and the lock is free. */
     @Test
-    void answerOfAReleaseLost() {
+    void lostReleaseResponse() {
         AtomicBoolean lose = new AtomicBoolean(true);
         LockBackend unlucky = losing(sql -> sql.contains("pg_advisory_unlock") && lose.getAndSet(false));
         Claim claim = claim("n");
@@ -325,7 +325,7 @@ class PostgresAdvisoryTest {
                         e -> assertThat(e.mayHaveTakenEffect()).isTrue());
         assertThat(unlucky.release(claim)).isFalse();
         assertThat(acquire(rival, claim("n"))).isPresent();
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
     }
 
     /** If the session dies before the release, the row is cleared over another session. */
@@ -341,7 +341,7 @@ class PostgresAdvisoryTest {
 
     /** A lost renewal response closes the session. The lease continues, and a later renewal retakes the key. */
     @Test
-    void answerOfARenewalLost() {
+    void lostRenewalResponse() {
         AtomicBoolean lose = new AtomicBoolean();
         LockBackend unlucky = losing(sql -> sql.contains("SKIP LOCKED") && lose.getAndSet(false));
         Grant grant = granted(unlucky, claim("n"));
@@ -349,7 +349,7 @@ class PostgresAdvisoryTest {
         assertThat(unlucky.renew(List.of(grant)).live()).hasSize(1);
         await().until(() -> {
             assertThat(unlucky.renew(List.of(grant)).live()).hasSize(1);
-            return having("n") == 1;
+            return keyHolders("n") == 1;
         });
     }
 
@@ -418,7 +418,7 @@ class PostgresAdvisoryTest {
             assertThat(refused.rest().orElseThrow()).isLessThanOrEqualTo(TestStore.LEASE);
         }
         await().until(() -> waiting("n") == 0);
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
     }
 
     /** An interrupt ends a wait and removes it from the server's queue. The next waiter gets the lock. */
@@ -547,7 +547,7 @@ class PostgresAdvisoryTest {
         await().until(() -> {
             Claim claim = claim("n");
             granted(small, claim);
-            boolean withSession = having("n") == 1;
+            boolean withSession = keyHolders("n") == 1;
             small.release(claim);
             return withSession;
         });
@@ -566,9 +566,9 @@ class PostgresAdvisoryTest {
         granted(client, before);
         client.release(before);
         LockBackend hasty = store.client(Duration.ofSeconds(2));
-        try (Connection stranger = store.sql();
-                Statement statement = stranger.createStatement()) {
-            stranger.setAutoCommit(false);
+        try (Connection outsider = store.sql();
+                Statement statement = outsider.createStatement()) {
+            outsider.setAutoCommit(false);
             statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
             Claim claim = claim("n");
             assertThatThrownBy(() -> hasty.acquire(claim, Duration.ZERO))
@@ -576,8 +576,8 @@ class PostgresAdvisoryTest {
                             LockStoreException.class,
                             e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                     .hasMessageContaining("locked");
-            stranger.rollback();
-            await().until(() -> having("n") == 0);
+            outsider.rollback();
+            await().until(() -> keyHolders("n") == 0);
             assertThat(hasty.release(claim)).isFalse();
         }
         granted(hasty, claim("n"));
@@ -591,18 +591,18 @@ class PostgresAdvisoryTest {
     void heldRowLockedFromOutside() throws Exception {
         Grant grant = granted(client, claim("n"));
         Grant other = granted(client, claim("m"));
-        try (Connection stranger = store.sql();
-                Statement statement = stranger.createStatement()) {
-            stranger.setAutoCommit(false);
+        try (Connection outsider = store.sql();
+                Statement statement = outsider.createStatement()) {
+            outsider.setAutoCommit(false);
             statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
             assertThat(client.renew(List.of(grant, other)).live())
                     .extracting(Grant::name)
                     .containsExactly("m");
             assertThat(client.renew(List.of(grant, other)).ended()).isEmpty();
-            stranger.rollback();
+            outsider.rollback();
         }
         assertThat(client.renew(List.of(grant, other)).live()).hasSize(2);
-        assertThat(having("n")).isEqualTo(1);
+        assertThat(keyHolders("n")).isEqualTo(1);
     }
 
     /**
@@ -666,7 +666,7 @@ class PostgresAdvisoryTest {
             each.get(60, TimeUnit.SECONDS);
         }
         assertThat(grants.get()).isPositive();
-        await().until(() -> having("a") + having("b") + waiting("a") + waiting("b") == 0);
+        await().until(() -> keyHolders("a") + keyHolders("b") + waiting("a") + waiting("b") == 0);
         granted(client, claim("a"));
         granted(client, claim("b"));
     }
@@ -689,13 +689,13 @@ class PostgresAdvisoryTest {
         store.expire("n");
         assertThat(client.renew(List.of(grant)).ended()).containsExactly(grant);
         assertThat(client.renew(List.of(grant)).ended()).containsExactly(grant);
-        await().until(() -> having("n") == 0);
+        await().until(() -> keyHolders("n") == 0);
         assertThat(granted(client, grant.claim()).token()).isGreaterThan(grant.token());
     }
 
     /** A repeated acquire for a live owner returns the same token, and does not take the key again. */
     @Test
-    void askedAgain() {
+    void repeatedAcquireTakesTheKeyOnce() {
         Claim claim = claim("n");
         Grant grant = granted(client, claim);
         for (int i = 0; i < 5; i++) {
@@ -703,7 +703,7 @@ class PostgresAdvisoryTest {
         }
         assertThat(client.release(claim)).isTrue();
         // A key that was taken twice would still be held.
-        assertThat(having("n")).isZero();
+        assertThat(keyHolders("n")).isZero();
         assertThat(client.release(claim)).isFalse();
     }
 }

@@ -90,13 +90,13 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
 
     /** Acquires that wait for locked rows take no session from renewals, releases and lookups. */
     @Test
-    void waitersHoldUpNobody() throws Exception {
+    void waitingAcquiresBlockNoOtherCall() throws Exception {
         LockBackend client = client(LONG);
         Grant grant = granted(client, claim("held"));
         for (int i = 0; i < 20; i++) {
             client.release(granted(client, claim("n" + i)).claim());
         }
-        stranger("SELECT * FROM mortise_lock WHERE owner IS NULL FOR UPDATE");
+        outsider("SELECT * FROM mortise_lock WHERE owner IS NULL FOR UPDATE");
         List<Future<Attempt>> waiters = new ArrayList<>();
         for (int i = 0; i < 20; i++) {
             Claim claim = claim("n" + i);
@@ -110,7 +110,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
             assertThat(withoutWaiting(() -> client.release(claim("other")))).isFalse();
         }
         assertThat(waiters).noneMatch(Future::isDone);
-        stranger.rollback();
+        outsider.rollback();
         for (Future<Attempt> each : waiters) {
             assertThat(each.get(20, TimeUnit.SECONDS).grant()).isPresent();
         }
@@ -124,7 +124,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
         lock("n");
         Future<Attempt> acquiring = threads.submit(() -> client.acquire(claim("n"), Duration.ZERO));
         await().until(() -> count("pg_cancel_backend(pid)", "wait_event_type = 'Lock'") > 0);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(acquiring.get(20, TimeUnit.SECONDS).grant()).isPresent();
     }
 
@@ -150,11 +150,11 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
             Future<Attempt> acquiring = threads.submit(() -> client.acquire(claim, Duration.ZERO));
             await().pollInterval(Duration.ofMillis(2)).until(() -> waiting() > 0);
             try {
-                stranger("LOCK TABLE mortise_lock IN ACCESS EXCLUSIVE MODE");
+                outsider("LOCK TABLE mortise_lock IN ACCESS EXCLUSIVE MODE");
             } catch (SQLException e) {
                 assertThat(e.getSQLState()).isEqualTo("40P01");
             }
-            stranger.rollback();
+            outsider.rollback();
             assertThat(acquiring.get(30, TimeUnit.SECONDS).grant()).isPresent();
             assertThat(client.release(claim)).isTrue();
         } while (deadlocks() == before && System.nanoTime() < end);
@@ -180,7 +180,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
                         e -> assertThat(e.mayHaveTakenEffect()).isFalse())
                 .hasMessageContaining("statement_timeout"));
         await().until(() -> waiting() == 0);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(client.holder("n")).isEmpty();
     }
 }

@@ -76,9 +76,9 @@ class PostgresDeploymentTest {
         LockBackend holder = store.client();
         LockBackend second = store.client();
         Grant held = granted(holder, claim("a", HOUR));
-        try (TcpProxy way = new TcpProxy(server.port())) {
-            Future<Attempt> cutOff = queue(open(url(way.port()), "advisory"), 1);
-            way.replies(TcpProxy.Mode.DROP);
+        try (TcpProxy proxy = new TcpProxy(server.port())) {
+            Future<Attempt> cutOff = queue(open(url(proxy.port()), "advisory"), 1);
+            proxy.replies(TcpProxy.Mode.DROP);
             Future<Attempt> next = queue(second, 1);
             assertThat(holder.release(held.claim())).isTrue();
             assertThat(next.get(20, TimeUnit.SECONDS).grant()).isPresent();

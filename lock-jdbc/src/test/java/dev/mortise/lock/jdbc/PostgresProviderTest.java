@@ -57,7 +57,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
 
     /** Exclusion survives the same events as on SQLite, and neither a failover nor a clock step. */
     @Test
-    void declares() {
+    void declaresItsGuarantees() {
         assertThat(PostgresDialect.GUARANTEES.exclusionSurvives())
                 .containsExactlyInAnyOrder(
                         StoreEvent.RELEASE_AND_EXPIRY,
@@ -111,7 +111,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
 
     /** A closed port, a missing database and a missing schema each fail with advice. */
     @Test
-    void nothingThere() throws IOException {
+    void missingServerOrDatabaseIsReported() throws IOException {
         int port = Ports.free();
         assertThatThrownBy(() ->
                         open("jdbc:postgresql://127.0.0.1:" + port + "/db", Map.of("strategy", "table", "user", "u")))
@@ -180,7 +180,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
      */
     @Test
     @RealTime
-    void serversThatCannotKeepIt() throws Exception {
+    void nonDurableServerDeclaresLessAndReplicaIsRefused() throws Exception {
         try (PostgresServer server = new PostgresServer("wal_level=replica", "fsync=off");
                 PostgresStore table = new PostgresStore(server, "table");
                 PostgresStore advisory = new PostgresStore(server, "advisory")) {

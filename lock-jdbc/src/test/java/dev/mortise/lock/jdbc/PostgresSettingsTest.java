@@ -246,7 +246,7 @@ class PostgresSettingsTest {
 
     /** A connection without a pool, which nothing else would reset, keeps its settings. */
     @Test
-    void givenBackAsItWas() throws Exception {
+    void unpooledConnectionKeepsItsSettings() throws Exception {
         try (Connection mine = store.sql()) {
             for (int isolation : new int[] {
                 Connection.TRANSACTION_READ_COMMITTED,

@@ -85,7 +85,7 @@ final class PostgresStore extends ServerStore {
      * transaction. It times out after 250 ms, and is retried.
      */
     @Override
-    String standstill() {
+    String blockAll() {
         return "BEGIN; LOCK TABLE mortise_lock IN ACCESS EXCLUSIVE MODE";
     }
 

@@ -141,7 +141,7 @@ class PostgresTlsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
-    void whoProvesWhoHeIs(String strategy) {
+    void validCredentialsAreAccepted(String strategy) {
         for (String host : List.of("localhost", "127.0.0.1")) {
             locks(open(server, strategy, host, trusting("ca"), "user", "secretuser", "password", "only-for-tests"));
         }
@@ -159,7 +159,7 @@ class PostgresTlsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})
-    void whoDoesNot(String strategy) {
+    void invalidCredentialsAreRefusedWithAdvice(String strategy) {
         String[] user = {"user", "secretuser", "password", "only-for-tests"};
         String[] strict = {"user", "strict", "password", "only-for-tests"};
         // The server's certificate is untrusted, or names another host.

@@ -53,7 +53,7 @@ abstract class ServerBusySuite<S extends ServerStore> {
 
     final ExecutorService threads = Executors.newCachedThreadPool();
     final S store;
-    Connection stranger;
+    Connection outsider;
     String user;
 
     /** The server's view that the message of a timeout must recommend. */
@@ -92,9 +92,9 @@ abstract class ServerBusySuite<S extends ServerStore> {
     @BeforeEach
     void open() throws SQLException {
         store.client();
-        stranger = store.sql();
-        stranger.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
-        stranger.setAutoCommit(false);
+        outsider = store.sql();
+        outsider.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+        outsider.setAutoCommit(false);
         user = createUser();
     }
 
@@ -109,14 +109,14 @@ abstract class ServerBusySuite<S extends ServerStore> {
         return threads.submit(call).get(1, TimeUnit.MINUTES);
     }
 
-    void stranger(String sql) throws SQLException {
-        try (Statement statement = stranger.createStatement()) {
+    void outsider(String sql) throws SQLException {
+        try (Statement statement = outsider.createStatement()) {
             statement.execute(sql);
         }
     }
 
     void lock(String name) throws SQLException {
-        stranger("SELECT * FROM mortise_lock WHERE name = '" + name + "' FOR UPDATE");
+        outsider("SELECT * FROM mortise_lock WHERE name = '" + name + "' FOR UPDATE");
     }
 
     LockBackend client(Duration callTimeout) {
@@ -124,24 +124,24 @@ abstract class ServerBusySuite<S extends ServerStore> {
     }
 
     /** Runs the call while the row is locked, and unlocks the row once the call has waited. */
-    private <T> T meanwhile(String name, Callable<T> call) throws Exception {
+    private <T> T whileLocked(String name, Callable<T> call) throws Exception {
         lock(name);
         long start = System.nanoTime();
         Future<T> future = threads.submit(call);
         await().until(() -> System.nanoTime() - start > BLOCKED.toNanos());
         assertThat(future).isNotDone();
-        stranger.rollback();
+        outsider.rollback();
         return future.get(20, TimeUnit.SECONDS);
     }
 
     /** If a row is locked for less than the call timeout, each call waits and then succeeds. */
     @Test
-    void aWhile() throws Exception {
+    void callsWaitOutABriefLock() throws Exception {
         LockBackend client = client(LONG);
         client.release(granted(client, claim("n")).claim());
-        Grant grant = meanwhile("n", () -> granted(client, claim("n")));
-        Grant heir = meanwhile("n", () -> client.adopt(grant, claim("n")).orElseThrow());
-        assertThat(meanwhile("n", () -> client.release(heir.claim()))).isTrue();
+        Grant grant = whileLocked("n", () -> granted(client, claim("n")));
+        Grant heir = whileLocked("n", () -> client.adopt(grant, claim("n")).orElseThrow());
+        assertThat(whileLocked("n", () -> client.release(heir.claim()))).isTrue();
     }
 
     /** The lease counts from the statement that succeeded, and not from an earlier one that gave up waiting. */
@@ -156,13 +156,13 @@ abstract class ServerBusySuite<S extends ServerStore> {
         long before = tries.get();
         Future<Grant> acquired = threads.submit(() -> granted(client, claim("n")));
         await().until(() -> tries.get() >= before + 2);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(acquired.get(20, TimeUnit.SECONDS).since()).isEqualTo(tries.get() - 1);
     }
 
     /** If a row stays locked, each call fails within the call timeout, and truly reports that it had no effect. */
     @Test
-    void tooLong() throws Exception {
+    void callsTimeOutWithoutEffect() throws Exception {
         LockBackend client = client(SHORT);
         Grant held = granted(client, claim("held", LONG));
         client.release(granted(client, claim("free")).claim());
@@ -181,14 +181,14 @@ abstract class ServerBusySuite<S extends ServerStore> {
         granted(client, claim("frec"));
         granted(client, claim("hele"));
         await().until(() -> waiting() == 0);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(client.holder("free")).isEmpty();
         assertThat(client.renew(List.of(held)).live()).hasSize(1);
     }
 
     /** A batch renewal does not wait for a locked row: it reports that grant as unknown, and decides the others. */
     @Test
-    void renewalsGoOn() throws Exception {
+    void renewalsSkipLockedRows() throws Exception {
         LockBackend client = client(LONG);
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 100; i++) {
@@ -208,7 +208,7 @@ abstract class ServerBusySuite<S extends ServerStore> {
         Renewal single = withoutWaiting(() -> client.renew(List.of(grants.get(50))));
         assertThat(single.live()).isEmpty();
         assertThat(single.ended()).isEmpty();
-        stranger.rollback();
+        outsider.rollback();
         Renewal after = client.renew(List.of(grants.get(50), grants.get(51)));
         assertThat(after.live()).extracting(Grant::name).containsExactly("n50");
         assertThat(after.ended()).containsExactly(grants.get(51));
@@ -232,7 +232,7 @@ abstract class ServerBusySuite<S extends ServerStore> {
                 .hasCauseInstanceOf(LockStoreException.class)
                 .hasMessageContaining("closed");
         await().until(() -> waiting() == 0);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(store.client().holder("n")).isEmpty();
         await().until(() -> sessions() == 0);
     }
@@ -247,7 +247,7 @@ abstract class ServerBusySuite<S extends ServerStore> {
                 threads.submit(() -> client.adopt(grant, claim("n")).isPresent());
         await().until(() -> waiting() > 0);
         await().until(() -> client.holder("n").isEmpty());
-        stranger.rollback();
+        outsider.rollback();
         assertThat(adopted.get(20, TimeUnit.SECONDS)).isFalse();
 
         client.release(grant.claim());
@@ -255,7 +255,7 @@ abstract class ServerBusySuite<S extends ServerStore> {
         Future<Grant> acquired = threads.submit(() -> granted(client, claim("n")));
         await().until(() -> waiting() > 0);
         long released = store.number("SELECT " + store.now());
-        stranger.rollback();
+        outsider.rollback();
         acquired.get(20, TimeUnit.SECONDS);
         assertThat(store.number("SELECT until_ms - lease_ms - 1 FROM mortise_lock"))
                 .isGreaterThanOrEqualTo(released);
@@ -274,14 +274,14 @@ abstract class ServerBusySuite<S extends ServerStore> {
                 .hasCauseInstanceOf(LockStoreException.class)
                 .satisfies(e -> assertThat(((LockStoreException) e.getCause()).mayHaveTakenEffect())
                         .isTrue());
-        stranger.rollback();
+        outsider.rollback();
         assertThat(client.release(claim)).isFalse();
         granted(client, claim("n"));
     }
 
     /** The client replaces idle sessions that the server has ended, and no call fails. */
     @Test
-    void idleSessionsAreGone() throws Exception {
+    void terminatedIdleSessionsAreReplaced() throws Exception {
         LockBackend client = client(LONG);
         Grant grant = granted(client, claim("n"));
         for (int i = 0; i < 3; i++) {
@@ -306,11 +306,11 @@ abstract class ServerBusySuite<S extends ServerStore> {
     void tableLocked() throws Exception {
         LockBackend client = client(LONG);
         Grant grant = granted(client, claim("n"));
-        stranger(store.standstill());
+        outsider(store.blockAll());
         Future<Renewal> renewing = threads.submit(() -> client.renew(List.of(grant)));
         Future<Boolean> looking = threads.submit(() -> client.holder("n").isPresent());
         await().until(() -> waiting() >= 2);
-        stranger(store.resume());
+        outsider(store.resume());
         assertThat(renewing.get(20, TimeUnit.SECONDS).live()).hasSize(1);
         assertThat(looking.get(20, TimeUnit.SECONDS)).isTrue();
     }
@@ -355,14 +355,14 @@ abstract class ServerBusySuite<S extends ServerStore> {
     void overADataSource() throws Exception {
         LockBackend client = clientOverDataSource(CALL_TIMEOUT);
         client.release(granted(client, claim("n")).claim());
-        Grant grant = meanwhile("n", () -> granted(client, claim("n")));
-        assertThat(meanwhile("n", () -> client.release(grant.claim()))).isTrue();
+        Grant grant = whileLocked("n", () -> granted(client, claim("n")));
+        assertThat(whileLocked("n", () -> client.release(grant.claim()))).isTrue();
         LockBackend hurried = clientOverDataSource(SHORT);
         lock("n");
         // On a busy machine the last response can miss the deadline, and the outcome is then rightly unknown.
         await().untilAsserted(() -> assertTimesOut(SHORT, () -> granted(hurried, claim("n"))));
         await().until(() -> waiting() == 0);
-        stranger.rollback();
+        outsider.rollback();
         assertThat(hurried.holder("n")).isEmpty();
     }
 

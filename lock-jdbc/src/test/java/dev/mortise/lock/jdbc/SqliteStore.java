@@ -46,13 +46,13 @@ final class SqliteStore extends TestStore {
     }
 
     @Override
-    String standstill() {
+    String blockAll() {
         return "BEGIN IMMEDIATE";
     }
 
     /** With a write-ahead log, reads never wait. */
     @Override
-    boolean ignoresStandstill(String sql) {
+    boolean ignoresBlock(String sql) {
         return sql.startsWith("SELECT");
     }
 

@@ -78,7 +78,7 @@ class TableBackendTest {
 
     /** A refusal returns a retry delay and the holder's remaining lease, not the contender's. */
     @Test
-    void refusalTellsTheHoldersRest() {
+    void refusalReportsTheRemainingLease() {
         Stopwatch watch = Stopwatch.start();
         granted(a, claim(NAME));
         Attempt attempt = attempt(b, claim(NAME, Duration.ofSeconds(2)));
@@ -88,7 +88,7 @@ class TableBackendTest {
 
     /** A contender's short lease does not shorten the holder's long one. */
     @Test
-    void expiryIsTheHolders() {
+    void contendersLeaseDoesNotShortenTheHolders() {
         granted(a, claim(NAME, Duration.ofSeconds(30)));
         Claim shortOne = claim(NAME, Duration.ofMillis(100));
         for (int i = 0; i < 100; i++) {
@@ -147,7 +147,7 @@ class TableBackendTest {
 
     /** An acquire that is sent again for a live owner returns the same token, and restarts the lease. */
     @Test
-    void sentAgainIsTheSameGrant() throws SQLException {
+    void repeatedAcquireReturnsTheSameGrant() throws SQLException {
         Claim claim = claim(NAME);
         Grant first = granted(a, claim);
         store.change("UPDATE mortise_lock SET until_ms = until_ms - 10000");
@@ -160,7 +160,7 @@ class TableBackendTest {
 
     /** An acquire that is repeated with another lease length switches to that length. */
     @Test
-    void sentAgainTakesTheNewLease() {
+    void repeatedAcquireUsesTheNewLease() {
         Claim claim = claim(NAME);
         granted(a, claim);
         Grant longer = granted(a, Claim.of(NAME, claim.owner(), Duration.ofSeconds(60)));
@@ -181,7 +181,7 @@ class TableBackendTest {
 
     /** After a lost response, a retry returns the same grant, even if the client had been polling the name. */
     @Test
-    void lostReplyIsAskedForAgain() throws SQLException {
+    void acquireCanBeRetriedAfterALostResponse() throws SQLException {
         List<String> script = new ArrayList<>();
         LockBackend c = store.client(TestStore.CALL_TIMEOUT, connection -> losing(connection, script));
         Grant holder = granted(a, claim(NAME));
@@ -238,7 +238,7 @@ class TableBackendTest {
 
     /** Unlimited patience does not overflow, and the backend refuses without waiting for the holder's lease to end. */
     @Test
-    void endlessPatienceIsAnsweredAtOnce() throws InterruptedException {
+    void unlimitedPatienceIsRefusedAtOnce() throws InterruptedException {
         Grant held = granted(a, claim(NAME));
         for (int i = 0; i < 2; i++) {
             assertThat(b.acquire(claim(NAME), Duration.ofSeconds(Long.MAX_VALUE))
@@ -292,7 +292,7 @@ class TableBackendTest {
      * grant is renewed.
      */
     @Test
-    void strangersAreEnded() {
+    void unknownGrantsAreReportedAsEnded() {
         Grant released = granted(a, claim("released"));
         a.release(released.claim());
         Grant holder = granted(b, claim(NAME));
@@ -341,7 +341,7 @@ class TableBackendTest {
 
     /** A release never ends another owner's claim, however late it is. */
     @Test
-    void releaseTouchesNoOther() throws SQLException {
+    void releaseEndsNoOtherClaim() throws SQLException {
         Grant old = granted(a, claim(NAME));
         store.expire(NAME);
         Grant now = granted(b, claim(NAME));
@@ -383,7 +383,7 @@ class TableBackendTest {
      * again.
      */
     @Test
-    void adoptsOnlyTheLive() throws SQLException {
+    void adoptsOnlyLiveGrants() throws SQLException {
         Grant held = granted(a, claim(NAME));
         assertThat(b.adopt(held.claim().granted(LEASE, held.token() + 1, 0), claim(NAME)))
                 .isEmpty();
@@ -403,7 +403,7 @@ class TableBackendTest {
     // ---- holder
 
     @Test
-    void tellsTheHolder() throws SQLException {
+    void reportsTheHolder() throws SQLException {
         assertThat(a.holder(NAME)).isEmpty();
         Stopwatch watch = Stopwatch.start();
         Grant grant = granted(a, claim(NAME));
@@ -420,7 +420,7 @@ class TableBackendTest {
 
     /** Each unusual name is a separate lock, and is returned unchanged. */
     @Test
-    void oddNamesAreApart() throws SQLException {
+    void unusualNamesAreIndependent() throws SQLException {
         List<String> names = List.of(
                 "a",
                 "A",

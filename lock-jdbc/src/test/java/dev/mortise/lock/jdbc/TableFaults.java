@@ -27,14 +27,17 @@ final class TableFaults {
 
     private final TestStore table;
     private final Optional<DatabaseServer> server;
-    private final Optional<TcpProxy> way;
+    private final Optional<TcpProxy> proxy;
     private final Optional<ClockShim.Clock> clock;
 
     TableFaults(
-            TestStore table, Optional<DatabaseServer> server, Optional<TcpProxy> way, Optional<ClockShim.Clock> clock) {
+            TestStore table,
+            Optional<DatabaseServer> server,
+            Optional<TcpProxy> proxy,
+            Optional<ClockShim.Clock> clock) {
         this.table = table;
         this.server = server;
-        this.way = way;
+        this.proxy = proxy;
         this.clock = clock;
     }
 
@@ -70,7 +73,7 @@ final class TableFaults {
     AutoCloseable begin(Fault fault) throws Exception {
         return switch (fault) {
             case CONNECTIONS_BROKEN, NETWORK_GONE, REPLIES_LOST, REQUESTS_LATE ->
-                TcpProxy.begin(fault, List.of(way.orElseThrow()));
+                TcpProxy.begin(fault, List.of(proxy.orElseThrow()));
             case SERVER_STOPPED -> {
                 DatabaseServer stopped = server.orElseThrow();
                 stopped.signal("STOP");
@@ -103,10 +106,10 @@ final class TableFaults {
         }
         server.get().kill();
         return () -> {
-            way.orElseThrow().refuse(true);
+            proxy.orElseThrow().refuse(true);
             server.get().start();
             put(rows);
-            way.orElseThrow().heal();
+            proxy.orElseThrow().heal();
         };
     }
 

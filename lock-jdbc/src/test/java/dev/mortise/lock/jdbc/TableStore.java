@@ -37,14 +37,14 @@ final class TableStore implements Store, Faults {
     private final String title;
     private final Optional<ClockShim> shim;
     private final Optional<DatabaseServer> server;
-    private final Optional<TcpProxy> way;
+    private final Optional<TcpProxy> proxy;
     private final TestStore table;
     private final TableFaults faults;
     private final Optional<UnaryOperator<Connection>> mistake;
     private final AtomicReference<AtomicBoolean> lose = new AtomicReference<>();
     private volatile Duration delay = Duration.ZERO;
-    private Connection stranger;
-    private volatile CountDownLatch standstill = new CountDownLatch(0);
+    private Connection outsider;
+    private volatile CountDownLatch blockAll = new CountDownLatch(0);
 
     interface Start<S extends DatabaseServer> {
         /** Starts a server with these additional environment variables. */
@@ -75,9 +75,9 @@ final class TableStore implements Store, Faults {
         Optional<ClockShim> shim = ClockShim.compiled();
         Optional<ClockShim.Clock> clock = shim.map(ClockShim::clock);
         S server = start.server(clock.map(ClockShim.Clock::environment).orElse(Map.of()));
-        TcpProxy way = new TcpProxy(server.port());
-        TestStore table = open.store(server, way.port());
-        return new TableStore(title, table, shim, clock, Optional.of(server), Optional.of(way), mistake);
+        TcpProxy proxy = new TcpProxy(server.port());
+        TestStore table = open.store(server, proxy.port());
+        return new TableStore(title, table, shim, clock, Optional.of(server), Optional.of(proxy), mistake);
     }
 
     /** Adapts a database file that has no server. */
@@ -92,16 +92,16 @@ final class TableStore implements Store, Faults {
             Optional<ClockShim> shim,
             Optional<ClockShim.Clock> clock,
             Optional<DatabaseServer> server,
-            Optional<TcpProxy> way,
+            Optional<TcpProxy> proxy,
             Optional<UnaryOperator<Connection>> mistake)
             throws SQLException {
         this.title = title;
         this.table = table;
         this.shim = shim;
         this.server = server;
-        this.way = way;
+        this.proxy = proxy;
         this.mistake = mistake;
-        faults = new TableFaults(table, server, way, clock);
+        faults = new TableFaults(table, server, proxy, clock);
         FencedNumbers.create(table.adminUrl());
     }
 
@@ -138,23 +138,23 @@ final class TableStore implements Store, Faults {
         return lost != null;
     }
 
-    private synchronized void stranger(String sql) throws SQLException {
-        if (stranger == null || !stranger.isValid(5)) {
+    private synchronized void outsider(String sql) throws SQLException {
+        if (outsider == null || !outsider.isValid(5)) {
             // Connect once per server start, because on a busy machine that takes as long as a short lease.
-            stranger = table.sql();
+            outsider = table.sql();
         }
-        try (Statement statement = stranger.createStatement()) {
+        try (Statement statement = outsider.createStatement()) {
             statement.execute(sql);
         }
     }
 
     private void before(String sql) {
         LockSupport.parkNanos(delay.toNanos());
-        if (table.ignoresStandstill(sql)) {
+        if (table.ignoresBlock(sql)) {
             // The database does not block this read, so block it here. It must not return data older than the blocked
             // writes.
             try {
-                standstill.await();
+                blockAll.await();
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
@@ -203,14 +203,14 @@ final class TableStore implements Store, Faults {
 
     @Override
     public Optional<AutoCloseable> holdUp(String name) throws SQLException {
-        if (table.standstill().isEmpty()) {
+        if (table.blockAll().isEmpty()) {
             return Optional.empty();
         }
         CountDownLatch end = new CountDownLatch(1);
-        stranger(table.standstill());
-        standstill = end;
+        outsider(table.blockAll());
+        blockAll = end;
         return Optional.of(() -> {
-            stranger(table.resume());
+            outsider(table.resume());
             end.countDown();
         });
     }
@@ -223,7 +223,7 @@ final class TableStore implements Store, Faults {
 
     @Override
     public Collection<TcpProxy> clientProxies() {
-        return way.stream().toList();
+        return proxy.stream().toList();
     }
 
     @Override
@@ -260,7 +260,7 @@ final class TableStore implements Store, Faults {
     @Override
     public void close() throws Exception {
         table.close();
-        way.ifPresent(TcpProxy::close);
+        proxy.ifPresent(TcpProxy::close);
         server.ifPresent(DatabaseServer::close);
         shim.ifPresent(ClockShim::close);
     }

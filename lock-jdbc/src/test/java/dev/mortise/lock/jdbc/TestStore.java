@@ -132,7 +132,7 @@ abstract class TestStore implements AutoCloseable {
      * Returns SQL that blocks the clients' statements until {@link #resume}, or an empty string if the database has
      * none.
      */
-    abstract String standstill();
+    abstract String blockAll();
 
     /** Returns the SQL that unblocks the clients' statements. */
     String resume() {
@@ -140,7 +140,7 @@ abstract class TestStore implements AutoCloseable {
     }
 
     /** Whether this statement still runs while the others are blocked. */
-    boolean ignoresStandstill(String sql) {
+    boolean ignoresBlock(String sql) {
         return false;
     }
 

@@ -71,7 +71,7 @@ abstract class TransactionDatabase implements AutoCloseable {
     abstract List<String> settings();
 
     /** Returns the queries that read those timeouts. */
-    abstract List<String> questions();
+    abstract List<String> settingQueries();
 
     /** Ends the connection's session from outside, as an administrator or a network failure would. */
     abstract void kill(Connection connection) throws SQLException;
@@ -79,7 +79,7 @@ abstract class TransactionDatabase implements AutoCloseable {
     abstract String ddl();
 
     /** Returns the name of a table that no test changes. */
-    abstract String another();
+    abstract String untouchedTable();
 
     Connection connect() throws SQLException {
         return DriverManager.getConnection(url());
@@ -94,11 +94,11 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
     }
 
-    List<String> shown(Connection connection) throws SQLException {
+    List<String> currentSettings(Connection connection) throws SQLException {
         List<String> values = new ArrayList<>();
         try (Statement statement = connection.createStatement()) {
-            for (String question : questions()) {
-                try (ResultSet row = statement.executeQuery(question)) {
+            for (String query : settingQueries()) {
+                try (ResultSet row = statement.executeQuery(query)) {
                     row.next();
                     values.add(row.getString(1));
                 }
@@ -148,7 +148,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        List<String> questions() {
+        List<String> settingQueries() {
             return List.of("SHOW lock_timeout", "SHOW statement_timeout");
         }
 
@@ -167,7 +167,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        String another() {
+        String untouchedTable() {
             return "pg_class";
         }
 
@@ -207,7 +207,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        List<String> questions() {
+        List<String> settingQueries() {
             return List.of(
                     "SELECT @@innodb_lock_wait_timeout",
                     "SELECT @@lock_wait_timeout",
@@ -229,7 +229,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        String another() {
+        String untouchedTable() {
             return "nobodys";
         }
 
@@ -288,7 +288,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        List<String> questions() {
+        List<String> settingQueries() {
             return List.of("SELECT LOCK_TIMEOUT()");
         }
 
@@ -307,7 +307,7 @@ abstract class TransactionDatabase implements AutoCloseable {
         }
 
         @Override
-        String another() {
+        String untouchedTable() {
             return "nobodys";
         }
 

@@ -47,7 +47,7 @@ class TransactionLockServersTest {
      * Neither a session-level advisory lock with the same bits nor a lease with the same name conflicts with the lock.
      */
     @Test
-    void keySpacesAreApart() throws Exception {
+    void keySpacesAreSeparate() throws Exception {
         try (PostgresStore store = new PostgresStore();
                 Connection session = store.sql();
                 Connection c = begin(store.adminUrl());

@@ -53,7 +53,7 @@ class TwoCopiesTest {
      * A second copy of SQLite is refused without disturbing the first. It can open the file after the first has closed.
      */
     @Test
-    void areRefused(@TempDir Path folder) throws Exception {
+    void secondCopyOfSqliteIsRefused(@TempDir Path folder) throws Exception {
         try (SqliteStore store = new SqliteStore(folder);
                 URLClassLoader loader = loader()) {
             LockBackend a = store.client();

@@ -74,7 +74,7 @@ class ConnectorTest {
 
     /** An earlier call whose attempt hangs does not take a later call's connection. */
     @Test
-    void aConnectionIsItsOwnCallersFirst() throws Exception {
+    void connectionGoesToItsOwnCallerFirst() throws Exception {
         Connector connector = new Connector(Duration.ofMinutes(10));
         CountDownLatch never = new CountDownLatch(1);
         answers.add(() -> {
@@ -92,7 +92,7 @@ class ConnectorTest {
     }
 
     @Test
-    void aLateConnectionThatNobodyWantsIsClosed() {
+    void unusedLateConnectionIsClosed() {
         Connector connector = new Connector(Duration.ZERO);
         assertThatThrownBy(() -> connect(connector, 1)).isInstanceOf(Refusal.class);
         Connection late = connection();
@@ -102,7 +102,7 @@ class ConnectorTest {
 
     /** The failure of an earlier call's attempt does not fail a later call. */
     @Test
-    void aLateFailureIsNobodys() throws Exception {
+    void lateFailureDoesNotAffectALaterCall() throws Exception {
         Connector connector = new Connector(Duration.ofMinutes(10));
         assertThatThrownBy(() -> connect(connector, 1)).isInstanceOf(Refusal.class);
         answers.add(() -> {

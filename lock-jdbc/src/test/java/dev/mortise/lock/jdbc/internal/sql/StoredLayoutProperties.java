@@ -12,7 +12,7 @@ class StoredLayoutProperties {
 
     /** The encoding is reversible, so no two names collide. It is printable ASCII without spaces. */
     @Property
-    void isWithoutCollisions(@ForAll String name) {
+    void encodingIsReversible(@ForAll String name) {
         String encoded = StoredLayout.encode(name);
         // UTF-8 replaces an unpaired surrogate, which Claim refuses in a name anyway.
         String utf8 = new String(name.getBytes(StandardCharsets.UTF_8), StandardCharsets.UTF_8);

@@ -38,7 +38,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * Sessions end while their holders live, and holders die while their sessions live. A lock never has two holders, and
  * no waiter waits much longer than a dead holder's lease.
  */
-abstract class AdvisoryFaults {
+abstract class AdvisoryFaultSuite {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
     /** A lease that outlasts any test, however busy the machine is. */
@@ -54,22 +54,22 @@ abstract class AdvisoryFaults {
     private static final Duration TAKE = Duration.ofSeconds(2);
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private AdvisoryScene scene;
+    private AdvisoryFixture fixture;
 
-    abstract AdvisoryScene scene();
+    abstract AdvisoryFixture fixture();
 
     @BeforeEach
     void open() {
-        scene = scene();
+        fixture = fixture();
     }
 
     @AfterEach
     void judge() throws Exception {
         threads.shutdownNow();
         try {
-            scene.sound();
+            fixture.assertSafeHistory();
         } finally {
-            scene.close();
+            fixture.close();
         }
     }
 
@@ -77,31 +77,31 @@ abstract class AdvisoryFaults {
     enum Fault {
         TERMINATED {
             @Override
-            void strike(AdvisoryScene scene) {
-                scene.terminate("holder");
+            void strike(AdvisoryFixture fixture) {
+                fixture.terminate("holder");
             }
         },
         /** Kills the server process of the holder's session, or the whole server if it has only one process. */
         PROCESS_KILLED {
             @Override
-            void strike(AdvisoryScene scene) {
-                scene.killProcess("holder");
+            void strike(AdvisoryFixture fixture) {
+                fixture.killProcess("holder");
             }
         },
         RESTARTED {
             @Override
-            void strike(AdvisoryScene scene) {
-                scene.restart();
+            void strike(AdvisoryFixture fixture) {
+                fixture.restart();
             }
         },
         SERVER_KILLED {
             @Override
-            void strike(AdvisoryScene scene) {
-                scene.crash();
+            void strike(AdvisoryFixture fixture) {
+                fixture.crash();
             }
         };
 
-        abstract void strike(AdvisoryScene scene);
+        abstract void strike(AdvisoryFixture fixture);
     }
 
     /**
@@ -111,23 +111,23 @@ abstract class AdvisoryFaults {
     @ParameterizedTest
     @EnumSource(Fault.class)
     void theSessionIsLost(Fault fault) throws Exception {
-        LockBackend holder = scene.client("holder");
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", LEASE);
-        assertThat(scene.sessions("holder", true)).hasSize(1);
-        fault.strike(scene);
+        LockBackend holder = fixture.client("holder");
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", LEASE);
+        assertThat(fixture.sessions("holder", true)).hasSize(1);
+        fault.strike(fixture);
         Stopwatch struck = Stopwatch.start();
         Claim claim = Holds.claim("n", LEASE);
         await().pollInterval(Duration.ofMillis(5))
-                .until(() -> scene.sessions("holder", true).isEmpty());
-        Hold next = scene.holds.sure(other, "n", LONG);
+                .until(() -> fixture.sessions("holder", true).isEmpty());
+        Hold next = fixture.holds.sure(other, "n", LONG);
         struck.assertWithin(LEASE.plus(TAKE));
         // The former holder can neither renew nor disturb the new one.
-        assertThat(unless(() -> scene.holds.renew(holder, first))).isFalse();
-        assertThat(unless(() -> holder.release(first.claim))).isFalse();
-        assertThat(scene.holds.renew(other, next)).isTrue();
-        assertThat(scene.holds.release(other, next)).isTrue();
-        assertThat(scene.holds.take(holder, claim)).isPresent();
+        assertThat(retrying(() -> fixture.holds.renew(holder, first))).isFalse();
+        assertThat(retrying(() -> holder.release(first.claim))).isFalse();
+        assertThat(fixture.holds.renew(other, next)).isTrue();
+        assertThat(fixture.holds.release(other, next)).isTrue();
+        assertThat(fixture.holds.take(holder, claim)).isPresent();
     }
 
     /** A ticket needs no session, and a mark is as durable as a token. */
@@ -136,14 +136,14 @@ abstract class AdvisoryFaults {
             value = Fault.class,
             names = {"RESTARTED", "SERVER_KILLED"})
     void aTicketAndAMarkSurvive(Fault fault) {
-        LockBackend holder = scene.client("holder");
+        LockBackend holder = fixture.client("holder");
         Grant ticket = TestStore.granted(holder, Holds.claim("n", LONG));
         holder.detached(ticket);
         assertThat(holder.advance(Holds.claim("n", LONG), 0, 7)).isEmpty();
 
-        fault.strike(scene);
+        fault.strike(fixture);
 
-        LockBackend other = scene.client("other");
+        LockBackend other = fixture.client("other");
         assertThat(other.advance(Holds.claim("n", LONG), 6, 7)).hasValue(7);
         assertThat(TestStore.acquire(other, Holds.claim("n", LONG))).isEmpty();
         assertThat(other.adopt(ticket, Holds.claim("n", LONG)).orElseThrow().token())
@@ -151,7 +151,7 @@ abstract class AdvisoryFaults {
     }
 
     /** Retries the call until it returns, which reconnects after a lost connection. */
-    private static boolean unless(java.util.concurrent.Callable<Boolean> call) {
+    private static boolean retrying(java.util.concurrent.Callable<Boolean> call) {
         return await().atMost(Duration.ofSeconds(20))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
                 .until(() -> List.of(call.call()), each -> true)
@@ -162,13 +162,13 @@ abstract class AdvisoryFaults {
     @ParameterizedTest
     @EnumSource(Fault.class)
     void theSessionIsLostUnderRenewals(Fault fault) throws Exception {
-        LockBackend holder = scene.client("holder");
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", LEASE);
+        LockBackend holder = fixture.client("holder");
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", LEASE);
         Future<?> renewing = threads.submit(() -> {
             while (System.nanoTime() - first.until < 0) {
                 try {
-                    boolean unused = scene.holds.renew(holder, first);
+                    boolean unused = fixture.holds.renew(holder, first);
                 } catch (LockStoreException e) {
                     // The renewal's outcome is unknown.
                 }
@@ -179,8 +179,8 @@ abstract class AdvisoryFaults {
         long renewedUntil = System.nanoTime() + LEASE.toNanos() / 2;
         await().pollInterval(Duration.ofMillis(5)).until(() -> System.nanoTime() - renewedUntil > 0);
         Hold[] next = new Hold[1];
-        Future<?> taking = threads.submit(() -> next[0] = scene.holds.sure(other, "n", LEASE));
-        fault.strike(scene);
+        Future<?> taking = threads.submit(() -> next[0] = fixture.holds.sure(other, "n", LEASE));
+        fault.strike(fixture);
         // If the claim survived on another session, its holder keeps it until the release below.
         long later = System.nanoTime() + LEASE.multipliedBy(2).toNanos();
         await().atMost(Duration.ofSeconds(20))
@@ -190,10 +190,10 @@ abstract class AdvisoryFaults {
             long end = first.until;
             boolean released;
             try {
-                released = scene.holds.release(holder, first);
+                released = fixture.holds.release(holder, first);
             } catch (LockStoreException e) {
                 // The failed release may have ended the claim.
-                released = unless(() -> holder.release(first.claim)) || e.mayHaveTakenEffect();
+                released = retrying(() -> holder.release(first.claim)) || e.mayHaveTakenEffect();
             }
             // On a slow machine the lease may already have expired.
             assertThat(released || System.nanoTime() - end >= 0).isTrue();
@@ -212,15 +212,15 @@ abstract class AdvisoryFaults {
             value = Fault.class,
             names = {"PROCESS_KILLED", "SERVER_KILLED"})
     void theLastRenewalIsNotForgotten(Fault fault) throws Exception {
-        LockBackend holder = scene.client("holder");
-        LockBackend other = scene.client("other");
+        LockBackend holder = fixture.client("holder");
+        LockBackend other = fixture.client("other");
         for (int i = 0; i < TestStore.times(1, 2); i++) {
-            Hold first = scene.holds.sure(holder, "n" + i, LEASE);
+            Hold first = fixture.holds.sure(holder, "n" + i, LEASE);
             long renew = first.given + LEASE.toNanos() / 3;
             await().pollInterval(Duration.ofMillis(2)).until(() -> System.nanoTime() - renew > 0);
-            assertThat(scene.holds.renew(holder, first)).isTrue();
-            fault.strike(scene);
-            Hold next = scene.holds.sure(other, "n" + i, LEASE);
+            assertThat(fixture.holds.renew(holder, first)).isTrue();
+            fault.strike(fixture);
+            Hold next = fixture.holds.sure(other, "n" + i, LEASE);
             assertThat(next.given - first.until).isNotNegative();
         }
     }
@@ -229,26 +229,28 @@ abstract class AdvisoryFaults {
     @Test
     @Slow("rules 6.2 to 6.5 under the network faults and SERVER_KILLED")
     void underLoad() throws Exception {
-        TcpProxy way = scene.way();
-        List<LockBackend> clients =
-                List.of(scene.hurriedClient("holder"), scene.client(way, "holder2"), scene.hurriedClient("holder3"));
+        TcpProxy proxy = fixture.proxy();
+        List<LockBackend> clients = List.of(
+                fixture.shortTimeoutClient("holder"),
+                fixture.client(proxy, "holder2"),
+                fixture.shortTimeoutClient("holder3"));
         // A lost session may end its claim early.
         try (Load load = new Load(
-                scene.holds,
+                fixture.holds,
                 clients,
                 List.of("a", "b", "c"),
                 Duration.ofSeconds(2),
-                AdvisoryScene.SHORT_TIMEOUT,
+                AdvisoryFixture.SHORT_TIMEOUT,
                 true)) {
             load.awaitService(Duration.ofSeconds(20));
             for (Fault fault : Fault.values()) {
-                fault.strike(scene);
+                fault.strike(fixture);
                 load.awaitService(Duration.ofSeconds(20));
             }
-            way.requests(TcpProxy.Mode.HOLD);
-            way.replies(TcpProxy.Mode.HOLD);
+            proxy.requests(TcpProxy.Mode.HOLD);
+            proxy.replies(TcpProxy.Mode.HOLD);
             load.awaitService(Duration.ofSeconds(20), 0, 1);
-            way.heal();
+            proxy.heal();
             load.awaitService(Duration.ofSeconds(20));
         }
     }
@@ -260,24 +262,24 @@ abstract class AdvisoryFaults {
     @Test
     @Slow("rule 3.1 with paused and killed client processes; rule 6.4 under NETWORK_GONE")
     void theHolderIsGone() throws Exception {
-        TcpProxy cutOff = scene.way();
+        TcpProxy cutOff = fixture.proxy();
         Map<String, Child> children = new HashMap<>();
         Map<String, List<String>> said = new HashMap<>();
-        LockBackend other = scene.client("other");
-        LockBackend late = scene.client("late");
+        LockBackend other = fixture.client("other");
+        LockBackend late = fixture.client("late");
         List<String> kinds = List.of("stopped", "killed", "cut");
         try {
             for (String kind : kinds) {
-                int port = kind.equals("cut") ? cutOff.port() : scene.port();
+                int port = kind.equals("cut") ? cutOff.port() : fixture.port();
                 children.put(
                         kind,
                         Child.start(
                                 List.of(),
                                 AdvisoryHolder.class,
-                                scene.url(port, kind),
+                                fixture.url(port, kind),
                                 String.join(
                                         ",",
-                                        scene.options(kind).entrySet().stream()
+                                        fixture.options(kind).entrySet().stream()
                                                 .map(Object::toString)
                                                 .toList()),
                                 String.valueOf(CHILD_LEASE.toMillis()),
@@ -290,7 +292,7 @@ abstract class AdvisoryFaults {
                     listen(children.get(kind), said.get(kind));
                     assertThat(said.get(kind)).anyMatch(line -> line.startsWith("GRANT " + kind + "-alone"));
                 });
-                assertThat(scene.sessions(kind, true)).as("%s", said).hasSize(2);
+                assertThat(fixture.sessions(kind, true)).as("%s", said).hasSize(2);
             }
             children.get("stopped").signal("STOP");
             cutOff.requests(TcpProxy.Mode.HOLD);
@@ -304,15 +306,17 @@ abstract class AdvisoryFaults {
                     .until(() -> {
                         for (String kind : kinds) {
                             if (!freed.contains(kind)
-                                    && scene.sessions(kind, true).isEmpty()) {
+                                    && fixture.sessions(kind, true).isEmpty()) {
                                 gone.assertWithin(CHILD_LEASE.plus(LAG));
                                 freed.add(kind);
                             }
                             if (!next.containsKey(kind)) {
-                                scene.holds.take(other, kind + "-watched", LONG).ifPresent(hold -> {
-                                    gone.assertWithin(CHILD_LEASE.plus(TAKE));
-                                    next.put(kind, hold);
-                                });
+                                fixture.holds
+                                        .take(other, kind + "-watched", LONG)
+                                        .ifPresent(hold -> {
+                                            gone.assertWithin(CHILD_LEASE.plus(TAKE));
+                                            next.put(kind, hold);
+                                        });
                             }
                         }
                         return freed.size() == 3 && next.size() == 3;
@@ -320,7 +324,8 @@ abstract class AdvisoryFaults {
             await().until(() -> gone.elapsed().compareTo(CHILD_LEASE.plus(TAKE)) > 0);
             for (String kind : kinds) {
                 // The first attempt on this name, long after the fault, succeeds at once.
-                assertThat(scene.holds.take(late, kind + "-alone", CHILD_LEASE)).isPresent();
+                assertThat(fixture.holds.take(late, kind + "-alone", CHILD_LEASE))
+                        .isPresent();
             }
             // Each new grant must follow the last deadline that the child printed.
             for (String kind : kinds) {
@@ -347,7 +352,7 @@ abstract class AdvisoryFaults {
                         .filteredOn(line -> line.startsWith("RENEW"))
                         .allSatisfy(line -> assertThat(back - Long.parseLong(line.split(" ", -1)[3]))
                                 .isPositive());
-                assertThat(scene.holds.renew(other, next.get(kind))).isTrue();
+                assertThat(fixture.holds.renew(other, next.get(kind))).isTrue();
             }
         } finally {
             children.values().forEach(Child::close);
@@ -364,11 +369,11 @@ abstract class AdvisoryFaults {
     @Test
     void chainsOfFailures() throws Exception {
         List<Future<?>> all = new ArrayList<>();
-        List<TcpProxy> ways = new ArrayList<>();
+        List<TcpProxy> proxies = new ArrayList<>();
         List<LockBackend> clients = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            ways.add(scene.way());
-            clients.add(scene.client(ways.get(i), "holder"));
+            proxies.add(fixture.proxy());
+            clients.add(fixture.client(proxies.get(i), "holder"));
         }
         long[] leases = Arrays.copyOf(new long[] {600, 1500, 300, 1000, 2000, 600, 2000}, TestStore.times(4, 7));
         for (int n = 0; n < 4; n++) {
@@ -380,7 +385,7 @@ abstract class AdvisoryFaults {
                     Duration lease = Duration.ofMillis(millis);
                     int client = random.nextInt(3);
                     Stopwatch asked = Stopwatch.start();
-                    Hold hold = scene.holds.sure(clients.get(client), name, lease);
+                    Hold hold = fixture.holds.sure(clients.get(client), name, lease);
                     if (last != null) {
                         // The wait may last for the previous lease, plus that of an own attempt whose response was
                         // lost.
@@ -388,8 +393,8 @@ abstract class AdvisoryFaults {
                     }
                     last = hold;
                     switch (random.nextInt(3)) {
-                        case 0 -> ways.get(client).cut();
-                        case 1 -> scene.terminate("holder");
+                        case 0 -> proxies.get(client).cut();
+                        case 1 -> fixture.terminate("holder");
                         default -> {
                             // The lease expires without a renewal.
                         }
@@ -409,19 +414,19 @@ abstract class AdvisoryFaults {
     @Test
     @Slow("liveness; rule 6.4 under NETWORK_GONE")
     void aWaiterIsCutOff() throws Exception {
-        LockBackend holder = scene.client("holder");
-        TcpProxy way = scene.way();
-        LockBackend lost = scene.open(way.port(), "lost", Duration.ofSeconds(3));
-        LockBackend other = scene.client("other");
-        Hold first = scene.holds.sure(holder, "n", Duration.ofSeconds(20));
+        LockBackend holder = fixture.client("holder");
+        TcpProxy proxy = fixture.proxy();
+        LockBackend lost = fixture.open(proxy.port(), "lost", Duration.ofSeconds(3));
+        LockBackend other = fixture.client("other");
+        Hold first = fixture.holds.sure(holder, "n", Duration.ofSeconds(20));
         Claim claim = Holds.claim("n", LEASE);
         Future<Attempt> waiting = threads.submit(() -> lost.acquire(claim, Duration.ofSeconds(4)));
-        await().until(() -> !scene.sessions("lost", false).isEmpty());
-        way.requests(TcpProxy.Mode.HOLD);
-        way.replies(TcpProxy.Mode.HOLD);
-        assertThat(scene.holds.release(holder, first)).isTrue();
+        await().until(() -> !fixture.sessions("lost", false).isEmpty());
+        proxy.requests(TcpProxy.Mode.HOLD);
+        proxy.replies(TcpProxy.Mode.HOLD);
+        assertThat(fixture.holds.release(holder, first)).isTrue();
         Stopwatch released = Stopwatch.start();
-        Hold next = scene.holds.sure(other, "n", LEASE);
+        Hold next = fixture.holds.sure(other, "n", LEASE);
         released.assertWithin(LEASE.plus(TAKE));
         assertThat(next.token).isGreaterThan(first.token);
         try {
@@ -430,14 +435,14 @@ abstract class AdvisoryFaults {
         } catch (java.util.concurrent.ExecutionException e) {
             assertThat(e.getCause()).isInstanceOf(LockStoreException.class);
         }
-        way.heal();
-        assertThat(unless(() -> lost.release(claim))).isFalse();
+        proxy.heal();
+        assertThat(retrying(() -> lost.release(claim))).isFalse();
     }
 
     /** Hand-offs through the server's queue happen at the release, not when the lease ends. */
     @Test
     void handOffs() throws Exception {
-        LockBackend[] clients = {scene.client("one"), scene.client("two"), scene.client("three")};
+        LockBackend[] clients = {fixture.client("one"), fixture.client("two"), fixture.client("three")};
         // The lease and the patience both outlast the wait for the result.
         Duration longer = Duration.ofMinutes(10);
         List<Future<?>> all = new ArrayList<>();
@@ -447,9 +452,9 @@ abstract class AdvisoryFaults {
                     Optional<Hold> hold = Optional.empty();
                     while (hold.isEmpty()) {
                         // A wait may end before its patience does.
-                        hold = scene.holds.take(client, Holds.claim("n", longer), longer);
+                        hold = fixture.holds.take(client, Holds.claim("n", longer), longer);
                     }
-                    assertThat(scene.holds.release(client, hold.get())).isTrue();
+                    assertThat(fixture.holds.release(client, hold.get())).isTrue();
                 }
                 return null;
             }));

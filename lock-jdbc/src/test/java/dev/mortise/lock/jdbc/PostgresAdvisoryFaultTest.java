@@ -6,7 +6,7 @@ import org.junit.jupiter.api.BeforeAll;
 
 /** Runs the advisory fault tests on PostgreSQL. The WAL writer is delayed, so a crash loses asynchronous commits. */
 @RealTime
-class AdvisoryFaultTest extends AdvisoryFaults {
+class PostgresAdvisoryFaultTest extends AdvisoryFaultSuite {
     private static PostgresServer server;
 
     @BeforeAll
@@ -20,7 +20,7 @@ class AdvisoryFaultTest extends AdvisoryFaults {
     }
 
     @Override
-    AdvisoryScene scene() {
-        return new Scene(server);
+    AdvisoryFixture fixture() {
+        return new PostgresFixture(server);
     }
 }

@@ -14,11 +14,11 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /** The fault fixture for PostgreSQL, in a schema of its own. */
-final class Scene extends AdvisoryScene {
+final class PostgresFixture extends AdvisoryFixture {
     final PostgresServer server;
     final PostgresStore store;
 
-    Scene(PostgresServer server) {
+    PostgresFixture(PostgresServer server) {
         this.server = server;
         store = new PostgresStore(server, "advisory");
     }
@@ -119,8 +119,8 @@ final class Scene extends AdvisoryScene {
     }
 
     @Override
-    void sound() {
-        super.sound();
+    void assertSafeHistory() {
+        super.assertSafeHistory();
         // The server logs a warning when a session unlocks a key that it does not hold.
         if (server.log().contains("you don't own a lock")) {
             throw new AssertionError("unlocked twice: " + server.log());

@@ -5,11 +5,11 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /** The fault fixture for MariaDB, in a database of its own. Each client is a separate user. */
-final class MariaDbScene extends AdvisoryScene {
+final class MariaDbFixture extends AdvisoryFixture {
     private final MariaDbServer server;
     private final MariaDbStore store;
 
-    MariaDbScene(MariaDbServer server) {
+    MariaDbFixture(MariaDbServer server) {
         this.server = server;
         store = new MariaDbStore(server, "advisory");
         // The plugin shows which session has which named lock.

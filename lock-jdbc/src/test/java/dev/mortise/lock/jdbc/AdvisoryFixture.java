@@ -20,12 +20,12 @@ import java.util.concurrent.Callable;
  * A fixture for fault tests. It opens clients, optionally through proxies, records their grants, and inspects their
  * advisory locks over an administrator's connection.
  */
-abstract class AdvisoryScene implements AutoCloseable {
+abstract class AdvisoryFixture implements AutoCloseable {
     /** The call timeout of a client whose calls a fault makes time out. */
     static final Duration SHORT_TIMEOUT = Duration.ofSeconds(2);
 
     final Holds holds = new Holds();
-    private final List<TcpProxy> ways = new ArrayList<>();
+    private final List<TcpProxy> proxies = new ArrayList<>();
 
     abstract TestStore store();
 
@@ -53,11 +53,11 @@ abstract class AdvisoryScene implements AutoCloseable {
     abstract void crash();
 
     /** Returns a new TCP proxy to the server. */
-    TcpProxy way() {
+    TcpProxy proxy() {
         try {
-            TcpProxy way = new TcpProxy(port());
-            ways.add(way);
-            return way;
+            TcpProxy proxy = new TcpProxy(port());
+            proxies.add(proxy);
+            return proxy;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -79,33 +79,33 @@ abstract class AdvisoryScene implements AutoCloseable {
         return open(port(), client, TestStore.CALL_TIMEOUT);
     }
 
-    LockBackend hurriedClient(String client) {
-        return surely(() -> open(port(), client, SHORT_TIMEOUT));
+    LockBackend shortTimeoutClient(String client) {
+        return openWithRetry(() -> open(port(), client, SHORT_TIMEOUT));
     }
 
-    LockBackend client(TcpProxy way, String client) {
-        return surely(() -> open(way.port(), client, SHORT_TIMEOUT));
+    LockBackend client(TcpProxy proxy, String client) {
+        return openWithRetry(() -> open(proxy.port(), client, SHORT_TIMEOUT));
     }
 
     /** Retries opening a client, because a busy machine may exceed the call timeout. */
-    static LockBackend surely(Callable<LockBackend> open) {
+    static LockBackend openWithRetry(Callable<LockBackend> open) {
         return await().atMost(Duration.ofSeconds(60))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
                 .until(open, client -> true);
     }
 
     /** Checks the recorded holds for exclusion and token order. */
-    void sound() {
+    void assertSafeHistory() {
         holds.judge(false);
     }
 
     @Override
     public void close() throws Exception {
-        ways.forEach(TcpProxy::heal);
+        proxies.forEach(TcpProxy::heal);
         try {
             store().close();
         } finally {
-            ways.forEach(TcpProxy::close);
+            proxies.forEach(TcpProxy::close);
         }
     }
 }
