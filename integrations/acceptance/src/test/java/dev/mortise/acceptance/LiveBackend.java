@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 
 /** The running servers of one backend. */
 record LiveBackend(String uri, List<Consumer<String>> signals, List<AutoCloseable> servers) implements AutoCloseable {
-    /** By the name of the module, after {@code lock-}. */
+    /** Each backend's module name, without {@code lock-}. */
     static final List<String> KINDS = List.of("redis", "redlock", "etcd", "zookeeper", "jdbc");
 
     static LiveBackend start(String kind) {

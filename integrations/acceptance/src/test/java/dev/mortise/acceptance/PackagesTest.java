@@ -16,7 +16,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What an outsider gets who installs a clone of the last commit, and follows the README and {@code docs/packages.md}. */
+/**
+ * Tests what a user gets by installing a clone of the last commit and following the README and
+ * {@code docs/packages.md}.
+ */
 @Slow("installs a clone")
 @EnabledIfSystemProperty(
         named = "mortise.thorough",

@@ -11,7 +11,7 @@ import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.test.support.AbstractExtensibleLockProviderIntegrationTest;
 import org.junit.jupiter.api.AfterAll;
 
-/** ShedLock's own tests of a provider, none of them overridden. Each subclass runs them on one backend. */
+/** Runs ShedLock's own provider tests, none of them overridden. Each subclass uses one backend. */
 abstract class ShedLockSuite extends AbstractExtensibleLockProviderIntegrationTest {
     /** Static, because the suite needs a new instance, with a new lock name, for each test. */
     private static LiveBackend backend;

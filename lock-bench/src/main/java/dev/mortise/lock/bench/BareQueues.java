@@ -111,7 +111,7 @@ final class BareQueues {
             try {
                 client.create(parent, new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
             } catch (KeeperException.NodeExistsException e) {
-                // Another client was first.
+                // Another client created the node first.
             }
             return new Door() {
                 private String node = "";

@@ -14,12 +14,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
-/** One run of the benchmark, store by store. For one thread, except {@link #close}. */
+/** One run of the benchmark, store by store. Only {@link #close} may be called from another thread. */
 final class Bench implements AutoCloseable {
     /**
-     * What is done.
+     * What a run measures, and for how long.
      *
-     * @param jvm more options for the processes that are measured
+     * @param jvm additional options for the measured JVMs
      */
     record Plan(
             Set<Tier> tiers,
@@ -51,7 +51,7 @@ final class Bench implements AutoCloseable {
         this.progress = progress;
     }
 
-    /** What has been measured so far. A peer that failed has its failure there. */
+    /** Returns the results so far, including the failure of any peer that failed. */
     Results results() {
         return results;
     }
@@ -86,7 +86,7 @@ final class Bench implements AutoCloseable {
             attempt(peer, own, () -> {
                 Crew crew = launch(peer, processes, local, Deployment.LOOPBACK);
                 all.put(peer, crew);
-                // 32 threads give the compiler the most operations.
+                // The scenario with 32 threads gives the JIT compiler the most operations.
                 boolean many = processes == 1 && peer.takesPart(Scenario.DISTINCT);
                 warmUp(crew, many ? Scenario.DISTINCT : own.get(0), plan.warmUp.dividedBy(2));
                 warmUp(crew, own.get(0), plan.warmUp.dividedBy(2));
@@ -130,7 +130,10 @@ final class Bench implements AutoCloseable {
         }
     }
 
-    /** Acquires one peer at a time. All then hold at once, each on its own servers, so that a request has one author. */
+    /**
+     * The peers acquire their locks one after another, and then all hold at once. Each has its own servers, so that
+     * every request can be attributed to one peer.
+     */
     private void runHeld(Tier tier, List<Scenario> scenarios) throws InterruptedException {
         List<Runnable> holders = new ArrayList<>();
         for (Scenario scenario : scenarios) {
@@ -151,14 +154,14 @@ final class Bench implements AutoCloseable {
         }
         if (!holders.isEmpty()) {
             progress.accept(tier.title + ": holding for " + plan.idle.toMillis() / 1e3 + " s");
-            // Lets the work that follows an acquisition end.
+            // Waits for the background work that follows the acquisitions.
             TimeUnit.MILLISECONDS.sleep(Math.min(2000, plan.idle.toMillis()));
             inParallel(holders);
         }
         endAll();
     }
 
-    /** One peer at a time, on its own servers. Its queue grows from scenario to scenario. */
+    /** Measures one peer at a time, on its own servers. Each scenario adds waiters to the previous one's queue. */
     private void runQueues(Tier tier, List<Scenario> scenarios) {
         for (Peer peer : peers(tier, scenarios)) {
             progress.accept(tier.title + ": waiting clients of " + peer.title);
@@ -318,7 +321,7 @@ final class Bench implements AutoCloseable {
         return closed;
     }
 
-    /** Stops the processes and servers that it started. */
+    /** Stops the processes and servers that the run started. */
     @Override
     public void close() {
         closed = true;

@@ -20,16 +20,16 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 
-/** The processes in which one peer is measured. For one thread, except {@link #close}. */
+/** The processes in which one peer is measured. Only {@link #close} may be called from another thread. */
 final class Crew implements AutoCloseable {
     /**
-     * The same for all peers. The serial collector has no threads that compete with the measured ones. It must compact
-     * fully, or the live heap would include garbage.
+     * The JVM options of all peers. The serial collector has no threads that compete with the measured ones. It must
+     * compact fully, or the live heap would include garbage.
      */
     private static final List<String> JVM =
             List.of("-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0");
 
-    /** Long, for machines that are busy with more than this. */
+    /** The timeout of a command. It is long, because the machine may be busy with other work. */
     private static final Duration LIMIT = Duration.ofMinutes(5);
 
     private static final ScheduledExecutorService LIMITS = Executors.newSingleThreadScheduledExecutor(task -> {
@@ -71,7 +71,7 @@ final class Crew implements AutoCloseable {
                             + servers.ports().stream().map(String::valueOf).collect(Collectors.joining(" ")));
         }
         for (Member member : members) {
-            // Holds of several processes can be compared only if their clocks can.
+            // Holds of several processes can be compared only if they share a monotonic clock.
             long itsClock = Long.parseLong(answer(member, Duration.ZERO).get(0));
             if (members.size() > 1 && Math.abs(itsClock - before) > LIMIT.toNanos()) {
                 throw new IOException("the processes do not share one monotonic clock");
@@ -79,7 +79,7 @@ final class Crew implements AutoCloseable {
         }
     }
 
-    /** Opens the locks. */
+    /** Prepares a round by opening its locks in each process. */
     void ready(Scenario scenario, String name) throws IOException {
         for (Member member : members) {
             tell(member, "ready " + scenario.name() + " " + name);
@@ -95,7 +95,7 @@ final class Crew implements AutoCloseable {
         return ask("go " + duration.toNanos() + " " + start, start, duration);
     }
 
-    /** Ends the round, and returns what is known only then. */
+    /** Ends the round, and returns the measures that are known only at its end. */
     Map<Measure, Double> finish() throws IOException {
         return ask("finish", 0, Duration.ZERO);
     }
@@ -122,7 +122,7 @@ final class Crew implements AutoCloseable {
         return results;
     }
 
-    /** What they have used of the processors. */
+    /** The CPU time that the processes have used. */
     Duration cpu() {
         return members.stream()
                 .map(member -> member.process.info().totalCpuDuration().orElse(Duration.ZERO))
@@ -150,7 +150,7 @@ final class Crew implements AutoCloseable {
                 TimeUnit.SECONDS);
         String line = member.out.readLine();
         while (line != null && !line.startsWith("done") && !line.startsWith("failed ")) {
-            // What its JVM says, as to a profiler's option.
+            // Other lines come from the JVM itself, such as a profiler's messages.
             System.err.println(line);
             line = member.out.readLine();
         }
@@ -179,15 +179,15 @@ final class Crew implements AutoCloseable {
         }
     }
 
-    /** From any thread. */
+    /** May be called from any thread. */
     @Override
     public void close() {
         for (Member member : members) {
             try {
-                // It ends with its input, and then writes what its JVM was asked to write.
+                // The process exits when its input closes, which lets its JVM write a profile.
                 member.in.close();
             } catch (IOException e) {
-                // It has ended.
+                // The process has already exited.
             }
         }
         for (Member member : members) {

@@ -27,7 +27,7 @@ final class DelayProxy implements AutoCloseable {
     private final long delayNanos;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
 
-    /** One thread, so that data keeps its order. */
+    /** A single thread keeps the data in order. */
     private final ScheduledExecutorService delivery = Executors.newSingleThreadScheduledExecutor(DelayProxy::daemon);
 
     DelayProxy(int serverPort, Duration delay) {

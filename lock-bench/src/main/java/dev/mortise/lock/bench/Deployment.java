@@ -5,7 +5,10 @@ enum Deployment {
     /** One server. */
     LOOPBACK,
 
-    /** A {@link DelayProxy} before each server. etcd and ZooKeeper have three members, and clients use one follower. */
+    /**
+     * A {@link DelayProxy} in front of each server. etcd and ZooKeeper have three members, and clients use one
+     * follower.
+     */
     NETWORK,
 
     /** Servers that keep their data, and can restart one at a time. Clients know all of them. */

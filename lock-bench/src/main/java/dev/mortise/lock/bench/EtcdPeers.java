@@ -17,7 +17,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 
-/** The least that does the work on etcd, and jetcd's own lock. */
+/** The peers on etcd: the minimal requests of a lock, and jetcd's own lock. */
 final class EtcdPeers {
     private static final long LEASE_SECONDS = 30;
 
@@ -39,7 +39,7 @@ final class EtcdPeers {
         return leases.grant(LEASE_SECONDS).get().getID();
     }
 
-    /** From now on. What becomes of it shows in the locks. */
+    /** Keeps the lease alive in the background. A failure shows up as lost locks. */
     private static void renew(Lease leases, long lease) {
         leases.keepAlive(lease, new StreamObserver<LeaseKeepAliveResponse>() {
             @Override
@@ -89,7 +89,7 @@ final class EtcdPeers {
         };
     }
 
-    /** As its documents do it: the lock lives as long as its lease, so each has one. */
+    /** Uses jetcd's lock as documented: a lock lasts as long as its lease, so each lock has its own. */
     static Session lock(Target target) {
         Client client = connect(target);
         Lease leases = client.getLeaseClient();
@@ -132,7 +132,10 @@ final class EtcdPeers {
         };
     }
 
-    /** A lease for each thread, and not for all: for one name and one lease, etcd's lock is the same lock. */
+    /**
+     * Reuses one lease per thread. Threads cannot share one, because etcd treats requests with the same name and lease
+     * as one holder.
+     */
     static Session lockWithLeaseKept(Target target) {
         Client client = connect(target);
         Lease leases = client.getLeaseClient();

@@ -23,7 +23,9 @@ import org.apache.zookeeper.data.Stat;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.params.SetParams;
 
-/** The least that does the work, without anything that makes it safe: what a library can at best come close to. */
+/**
+ * The floors: the minimal requests of a lock, without any safety checks. A library can at best approach their speed.
+ */
 final class Floors {
     private static final String LEASE_MILLIS = "30000";
 
@@ -209,7 +211,7 @@ final class Floors {
             in = new BufferedInputStream(socket.getInputStream());
         }
 
-        /** To all; returns how it is called from then on. */
+        /** Loads the script on all servers, and returns the reply with its SHA-1. */
         String load(List<Node> nodes, String script) throws IOException {
             String name = "";
             for (Node node : nodes) {
@@ -220,7 +222,7 @@ final class Floors {
             return name;
         }
 
-        /** One that has one line, or of one with more its first. */
+        /** Reads a one-line reply, or the first line of a longer one. */
         String answer() throws IOException {
             String line = line();
             if (line.startsWith("-")) {

@@ -12,9 +12,12 @@ import java.util.function.DoublePredicate;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.DoubleStream;
 
-/** What Mortise is to reach, beside what it reached. Ratios are taken within a round; the median of the rounds counts. */
+/**
+ * Mortise's performance targets, with the measured values. A ratio is taken within each round, and the median of the
+ * rounds counts.
+ */
 final class Goals {
-    /** What came of one. */
+    /** Whether a target was met. */
     enum Outcome {
         MET("met"),
         NOT_MET("not met"),
@@ -27,7 +30,7 @@ final class Goals {
         }
     }
 
-    /** @param peers whose numbers it takes, of this scenario */
+    /** One target, with the peers whose results in this scenario it compares. */
     record Goal(
             String text, Scenario scenario, List<Peer> peers, String measured, double value, DoublePredicate target) {
         Outcome outcome() {
@@ -156,7 +159,7 @@ final class Goals {
         return all.goals;
     }
 
-    /** The same for every backend. */
+    /** Adds the targets that all backends share. */
     private void atScale(Peer ours) {
         String who = ours.title.replace("Mortise ", "").replace(", ", ", " + ours.tier().title + ", ") + " ";
         for (Scenario remote : List.of(REMOTE_ALONE, REMOTE_HAND_OFF)) {
@@ -199,7 +202,7 @@ final class Goals {
                 .atMost(NOISE);
     }
 
-    /** The same for each database that has both strategies. */
+    /** Adds the targets of a database that has both strategies. */
     private void database(
             String name, Peer bareLock, Peer bareRow, Peer advisory, Peer table, Peer shedLock, Peer spring) {
         String who = "lock-jdbc, " + name + ", advisory ";
@@ -244,7 +247,7 @@ final class Goals {
                 .atMost(10);
     }
 
-    /** What a goal is about, in each round. */
+    /** The measured value of a target in each round. */
     private final class Measured {
         private final String text;
         private final Scenario scenario;

@@ -15,7 +15,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
-/** Many locks that one client holds, and what they cost. For one thread. */
+/** Holds many locks in one client, and measures their cost. Not thread-safe. */
 final class HeldLocks {
     private static final int THREADS = 16;
 
@@ -42,7 +42,7 @@ final class HeldLocks {
         bytesPerLock = (double) (liveHeap() - heap) / count;
     }
 
-    /** Asks the store for each lock. The locks may be released afterwards. */
+    /** Checks in the store that each lock is still held. The check may release the locks. */
     void finish(Map<Measure, Double> results) throws Exception {
         AtomicInteger lost = new AtomicInteger();
         forEach(doors, door -> lost.addAndGet(door.verify() ? 0 : 1));
@@ -74,7 +74,7 @@ final class HeldLocks {
         }
     }
 
-    /** The least of several samples, because threads that are ending or working keep objects alive briefly. */
+    /** Takes the smallest of several samples, because threads that are ending or working keep objects alive briefly. */
     private static long liveHeap() throws InterruptedException {
         long least = Long.MAX_VALUE;
         for (int i = 0; i < 3; i++) {

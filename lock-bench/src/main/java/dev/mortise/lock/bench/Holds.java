@@ -9,7 +9,10 @@ import org.HdrHistogram.Histogram;
 
 /** The holds of several processes, in the order in which they began. */
 final class Holds {
-    /** From when the acquire had returned to when the release was called, in nanoseconds of the machine. */
+    /**
+     * A hold, from the return of the acquire to the call of the release, in nanoseconds of the machine's monotonic
+     * clock.
+     */
     record Hold(int process, long begin, long end) {}
 
     private final List<Hold> holds = new ArrayList<>();
@@ -52,7 +55,7 @@ final class Holds {
         }
         for (Measure measure : List.of(Measure.P50, Measure.P90, Measure.P99)) {
             double percentile = Double.parseDouble(measure.label.substring(1));
-            // If it never moved, there is no such time, and not one of zero.
+            // If the lock never changed hands, the hand-off time is undefined, not zero.
             results.put(
                     measure,
                     handOffs.getTotalCount() == 0 ? Double.NaN : handOffs.getValueAtPercentile(percentile) / 1e3);

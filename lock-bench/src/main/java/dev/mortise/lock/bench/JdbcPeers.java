@@ -15,12 +15,12 @@ import org.springframework.integration.jdbc.lock.JdbcLockRegistry;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 
-/** The least that does the work in a database, and the libraries that people use there. */
+/** The peers on databases: the minimal statements of a lock, and other lock libraries. */
 final class JdbcPeers {
-    /** More than threads, so that nobody waits for the pool. */
+    /** The pool is larger than the number of threads, so that none waits for a connection. */
     private static final int POOL = 40;
 
-    /** Of the floors, and of the peers by their own documents. */
+    /** The tables of the floors, and those that the libraries' manuals prescribe. */
     static final String[] TABLES = {
         "CREATE TABLE bare (name VARCHAR(100) PRIMARY KEY, owner VARCHAR(100), token BIGINT NOT NULL, until_ms BIGINT)",
         "CREATE TABLE shedlock (name VARCHAR(64) NOT NULL, lock_until TIMESTAMP(3) NOT NULL, locked_at TIMESTAMP(3) NOT NULL,"
@@ -33,7 +33,10 @@ final class JdbcPeers {
 
     private JdbcPeers() {}
 
-    /** By its name: the compiler warns of annotations in PostgreSQL's that are not there. */
+    /**
+     * Loads a driver by name, because a direct reference to PostgreSQL's causes compiler warnings about missing
+     * annotations.
+     */
     static Class<?> driver(String name) {
         try {
             return Class.forName(name, false, JdbcPeers.class.getClassLoader());
@@ -42,7 +45,7 @@ final class JdbcPeers {
         }
     }
 
-    /** A connection of the door's own, with statements that are prepared once. */
+    /** A floor with its own connection, and statements that are prepared once. */
     private abstract static class Bare implements Door {
         private final Connection connection;
         final String name;
@@ -57,7 +60,7 @@ final class JdbcPeers {
             return connection.prepareStatement(sql);
         }
 
-        /** The number that it answers; 0 for no row, and for a function without a value. */
+        /** Returns the query's numeric result; 0 if there is no row, or the function returns no value. */
         static long ask(PreparedStatement statement) throws SQLException {
             try (ResultSet rows = statement.executeQuery()) {
                 return rows.next() && rows.getString(1).matches("[0-9]+") ? rows.getLong(1) : 0;
@@ -175,7 +178,7 @@ final class JdbcPeers {
             private static final String MILLIS = "floor(unix_timestamp(sysdate(3)) * 1000)";
             private static final String IS_FREE = "owner IS NULL OR until_ms <= " + MILLIS;
 
-            // From left to right, each of what the one before has left: the owner last.
+            // The assignments run from left to right and see earlier results, so the owner is set last.
             private final PreparedStatement take = prepare("INSERT INTO bare (name, owner, token, until_ms)"
                     + " VALUES (?, ?, 1, " + MILLIS + " + 30000) ON DUPLICATE KEY UPDATE"
                     + " token = IF(" + IS_FREE + ", token + 1, token),"

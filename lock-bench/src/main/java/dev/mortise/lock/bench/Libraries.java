@@ -46,13 +46,13 @@ import org.springframework.integration.redis.util.RedisLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry.RedisLockType;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 
-/** The libraries as their documents say to use them, with the settings that they have if none are given. */
+/** Opens the lock libraries as their manuals describe, with their default settings. */
 final class Libraries {
     private static final Duration LEASE = Duration.ofSeconds(30);
 
     private Libraries() {}
 
-    /** With everybody's processes starting at once, the first answer can take longer than a call may. */
+    /** Retries, because the first response can exceed the call timeout while all peers' processes start at once. */
     private static LockClient connect(String uri, Map<String, String> options) {
         for (int tries = 1; ; tries++) {
             try {
@@ -137,7 +137,7 @@ final class Libraries {
         };
     }
 
-    @SuppressWarnings("deprecation") // Redisson advises against it, and has no other Redlock.
+    @SuppressWarnings("deprecation") // Redisson has deprecated this class, but has no other Redlock.
     static Session redLock(Target target) {
         List<RedissonClient> clients = target.ports().stream()
                 .map(port -> redisson(port, target.lean()))
@@ -238,7 +238,10 @@ final class Libraries {
         };
     }
 
-    /** @param queue the path below the lock's node whose children are its holder and waiters */
+    /**
+     * Opens one of Curator's locks. {@code queue} is the path below the lock's node whose children are its holder and
+     * waiters.
+     */
     static Session curator(Target target, String queue, BiFunction<CuratorFramework, String, InterProcessLock> recipe) {
         CuratorFramework client =
                 CuratorFrameworkFactory.newClient(target.hosts(), new ExponentialBackoffRetry(1000, 3));
@@ -264,7 +267,7 @@ final class Libraries {
         };
     }
 
-    /** One that renews only when it is told. */
+    /** A session that renews its locks only after {@link #renew} was called. */
     interface Renewable extends Session {
         void renew();
     }
@@ -277,7 +280,7 @@ final class Libraries {
         }
 
         @Override
-        @SuppressWarnings("LockNotBeforeTry") // Released by another method.
+        @SuppressWarnings("LockNotBeforeTry") // The lock is released in another method.
         public void acquire() {
             lock.lock();
         }

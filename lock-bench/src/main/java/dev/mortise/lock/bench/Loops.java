@@ -15,7 +15,10 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.HdrHistogram.Histogram;
 import org.jspecify.annotations.Nullable;
 
-/** Threads that acquire and release in a loop, from a start on the machine's monotonic clock, for a given time. */
+/**
+ * Runs threads that acquire and release in a loop for a given time, from a common start on the machine's monotonic
+ * clock.
+ */
 final class Loops {
     static final OperatingSystemMXBean SYSTEM = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
 
@@ -23,7 +26,7 @@ final class Loops {
 
     private Loops() {}
 
-    /** What one thread saw. */
+    /** One thread's measurements. */
     private static final class Seen {
         final Histogram pairs = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
         final Histogram acquires = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
@@ -31,14 +34,18 @@ final class Loops {
         long overlaps;
     }
 
-    /** @param exclusive whether all doors are for one name */
+    /**
+     * Runs one thread per lock handle. {@code exclusive} says that all handles are for one name, so overlaps are
+     * counted.
+     */
     static void play(List<Door> doors, boolean exclusive, long nanos, long start, Map<Measure, Double> results)
             throws Exception {
         long end = start + nanos;
         AtomicInteger holders = new AtomicInteger();
         List<Seen> all = new ArrayList<>();
         ExecutorService threads = Executors.newFixedThreadPool(doors.size());
-        // Not at the start: on a busy machine this thread could come after all is done.
+        // Reads the CPU time before the threads start, because on a busy machine they could finish before this thread
+        // runs again.
         long cpu = SYSTEM.getProcessCpuTime();
         try {
             List<Future<Seen>> futures = new ArrayList<>();
@@ -77,7 +84,7 @@ final class Loops {
             Seen seen = new Seen();
             waitUntil(start);
             long begin = System.nanoTime();
-            // Once at least: on a busy machine the time can be over before it begins.
+            // Runs at least once, because on a busy machine the round can be over before this thread starts.
             do {
                 door.acquire();
                 long got = System.nanoTime();
@@ -100,7 +107,7 @@ final class Loops {
         };
     }
 
-    /** When each hold began, after the acquire returned, and ended, before the release was called. */
+    /** Returns the times at which each hold began (after the acquire) and ended (before the release). */
     static List<long[]> handOff(Door door, long nanos, long start) throws Exception {
         List<long[]> holds = new ArrayList<>();
         waitUntil(start);

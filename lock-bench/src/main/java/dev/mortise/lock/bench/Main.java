@@ -97,7 +97,7 @@ final class Main implements Callable<Integer> {
         System.exit(run(args));
     }
 
-    /** Without ending the JVM. */
+    /** Runs the command, and returns its exit code instead of exiting. */
     static int run(String... args) {
         CommandLine line = new CommandLine(new Main());
         line.setCaseInsensitiveEnumValuesAllowed(true);

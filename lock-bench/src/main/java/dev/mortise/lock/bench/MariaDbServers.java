@@ -7,7 +7,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** One MariaDB, which flushes what it commits to the disk, with the tables that the peers want to find. */
+/** One MariaDB server that syncs its commits to disk, with the tables that the peers need. */
 final class MariaDbServers implements Servers {
     private final MariaDbServer server = new MariaDbServer("--max-connections=1000");
 
@@ -16,7 +16,7 @@ final class MariaDbServers implements Servers {
         server.sql("CREATE DATABASE row_locks");
     }
 
-    /** As the driver has it without options. */
+    /** The JDBC URL without options. */
     static String database(List<Integer> ports, String name) {
         return "jdbc:mariadb://127.0.0.1:" + ports.get(0) + "/" + name;
     }
@@ -35,7 +35,7 @@ final class MariaDbServers implements Servers {
         return "MariaDB " + server.text("SELECT version()").replaceAll("-.*", "");
     }
 
-    /** Statements by their kind, and all questions as requests. */
+    /** Counts statements by kind, and uses the server's Questions counter as the number of requests. */
     @Override
     public Counts counts() {
         Map<String, Long> calls = new TreeMap<>();
@@ -49,7 +49,7 @@ final class MariaDbServers implements Servers {
                         calls.put(name.substring("com_".length()), Long.valueOf(row.get(1)));
                     }
                 });
-        // Ours is the question of the second of two; and what its connection asks when it is made.
+        // Between two readings, one request is the reading itself.
         return new Counts(calls, questions[0], 1, cpu().toNanos() / 1e9);
     }
 

@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-/** What is measured. */
+/** The quantities that a round measures. */
 enum Measure {
     P50("p50", "us", true, "median time of an acquire and release, or of a hand-off"),
     P90("p90", "us", true, "90th percentile of the same"),

@@ -17,7 +17,7 @@ final class Meter {
     private final long machine;
     private final Duration ours;
 
-    /** @param benchCpu the CPU time of all the benchmark's processes */
+    /** Starts counting. {@code benchCpu} gives the CPU time of all the benchmark's processes. */
     Meter(Servers servers, Supplier<Duration> benchCpu) {
         this.servers = servers;
         this.benchCpu = benchCpu;
@@ -27,7 +27,7 @@ final class Meter {
         begin = System.nanoTime();
     }
 
-    /** Adds its figures to those of the clients. */
+    /** Adds the servers' and the machine's figures to those of the clients. */
     Sample sample(Map<Measure, Double> values, Scenario scenario) {
         Servers.Counts counts = servers.counts().since(before);
         double seconds = (System.nanoTime() - begin) / 1e9;
@@ -52,11 +52,11 @@ final class Meter {
         return new Sample(values, commands);
     }
 
-    /** Hundredths of a second that the processors of this machine were busy; 0 where that cannot be read. */
+    /** The machine's busy CPU time in hundredths of a second; 0 if it cannot be read. */
     private static long machineTicks() {
         try {
             String[] words = Files.readAllLines(Path.of("/proc/stat")).get(0).split(" +", -1);
-            // user, nice, system, (idle, iowait,) irq, softirq, steal
+            // The fields are user, nice, system, irq, softirq and steal; idle and iowait are skipped.
             long sum = 0;
             for (int i : new int[] {1, 2, 3, 6, 7, 8}) {
                 sum += Long.parseLong(words[i]);

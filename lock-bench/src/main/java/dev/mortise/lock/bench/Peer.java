@@ -19,7 +19,9 @@ import org.springframework.integration.jdbc.lock.JdbcLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry;
 import redis.clients.jedis.Jedis;
 
-/** Who takes part: Mortise, the libraries people use today with their default settings, and the least that is needed. */
+/**
+ * The measured implementations: Mortise, other libraries with their default settings, and the floors of bare requests.
+ */
 enum Peer {
     BARE_PAIR(
             Kind.FLOOR,
@@ -263,7 +265,7 @@ enum Peer {
             except(HOLD, RESTART),
             target -> JdbcPeers.spring(MariaDbServers.url(target.ports()), target.lean()));
 
-    /** How it is shown. */
+    /** The peer's role in the report. */
     enum Kind {
         FLOOR,
         MORTISE,
@@ -278,12 +280,12 @@ enum Peer {
     final String title;
     final String method;
 
-    @SuppressWarnings("ImmutableEnumChecker") // A copy.
+    @SuppressWarnings("ImmutableEnumChecker") // The set is a private copy.
     private final Set<Workload> workloads;
 
     private final Class<?> library;
 
-    @SuppressWarnings("ImmutableEnumChecker") // Has no state.
+    @SuppressWarnings("ImmutableEnumChecker") // An opener has no state.
     private final Opener opener;
 
     Peer(Kind kind, String title, String method, Class<?> library, Set<Workload> workloads, Opener opener) {
@@ -304,7 +306,7 @@ enum Peer {
         return workloads.contains(scenario.workload) && !(this == RED_LOCK && scenario == Scenario.MANY_WAITERS);
     }
 
-    /** The floor that it is compared with; null if the scenario has none. */
+    /** The floor that this peer is compared with; null if the scenario has none. */
     @Nullable
     Peer floor(Scenario scenario) {
         // Over a network, the advisory floors' four round trips are no limit: Mortise sends the statements in pairs.
@@ -318,7 +320,7 @@ enum Peer {
         return floor.takesPart(scenario) ? floor : null;
     }
 
-    /** The other libraries of its tier that take part. */
+    /** The other libraries on the same store that take part in the scenario. */
     List<Peer> rivals(Scenario scenario) {
         return all(Kind.PEER).stream()
                 .filter(peer -> peer.tier() == tier() && peer.takesPart(scenario))
@@ -329,7 +331,7 @@ enum Peer {
         return Arrays.stream(values()).filter(peer -> peer.kind == kind).toList();
     }
 
-    /** The peers of a tier stand together, its floor first. */
+    /** Derives the tier from the declaration order: each tier's peers follow its floor. */
     Tier tier() {
         Tier mine = Tier.REDIS;
         for (Tier tier : Tier.values()) {
@@ -342,7 +344,7 @@ enum Peer {
         return opener.open(target);
     }
 
-    /** The jar it came from, which has its version. */
+    /** The name of the library's jar, which includes its version. */
     String version() {
         String path =
                 library.getProtectionDomain().getCodeSource().getLocation().getPath();

@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** One PostgreSQL, which flushes what it commits to the disk, with the tables that the peers want to find. */
+/** One PostgreSQL server that syncs its commits to disk, with the tables that the peers need. */
 final class PostgresServers implements Servers {
     private final PostgresServer server = new PostgresServer("max_connections=1000");
 
@@ -15,7 +15,7 @@ final class PostgresServers implements Servers {
         server.sql("CREATE SCHEMA rows");
     }
 
-    /** As the driver has it without options. */
+    /** The JDBC URL without options. */
     static String database(List<Integer> ports) {
         return "jdbc:postgresql://127.0.0.1:" + ports.get(0) + "/postgres";
     }
@@ -34,7 +34,7 @@ final class PostgresServers implements Servers {
         return "PostgreSQL " + server.text("SHOW server_version").replaceAll(" .*", "");
     }
 
-    /** Statements by their first word. */
+    /** Counts statements by their first word. */
     @Override
     public Counts counts() {
         Map<String, Long> calls = new TreeMap<>();

@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** Independent Redis servers, which have persistence only where they are restarted. */
+/** Independent Redis servers. They have persistence only in the restart scenario. */
 final class RedisServers implements Servers {
     private final List<RedisServer> servers = new ArrayList<>();
 
@@ -53,7 +53,8 @@ final class RedisServers implements Servers {
             }
         }
         calls.remove("info");
-        // Ours, between two of these: the end of the connection of the first, the question of the second.
+        // Each reading causes two socket reads per server: its request, and the close of the previous reading's
+        // connection.
         return new Counts(calls, reads, 2L * servers.size(), cpuSeconds);
     }
 

@@ -23,7 +23,7 @@ import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** The results for people: as text, and as one page that needs nothing beside itself. */
+/** Formats the results as text, and as a self-contained HTML page. */
 final class Report {
     private static final double PLOT_WIDTH = 400;
 
@@ -69,7 +69,7 @@ final class Report {
                         + " in the same round, as the median of the rounds");
     }
 
-    /** Those that this run was to measure. */
+    /** The targets that this run's plan covers. */
     private List<Goals.Goal> goals() {
         return Goals.of(results).stream()
                 .filter(goal -> plan.scenarios().contains(goal.scenario())
@@ -93,7 +93,7 @@ final class Report {
         }
     }
 
-    /** Three digits that count. */
+    /** Formats a number with three significant digits. */
     static String number(double value) {
         if (Double.isNaN(value) || Double.isInfinite(value)) {
             return "-";
@@ -109,7 +109,7 @@ final class Report {
         return best.equals(worst) ? best : best + " .. " + worst;
     }
 
-    /** How many times worse than the floor; "-" if there is nothing to compare. */
+    /** The row's cost as a multiple of the floor's; "-" if there is no floor. */
     private String timesFloor(Results.Row row) {
         Peer floor = row.peer.floor(row.scenario);
         return floor == null
@@ -117,7 +117,7 @@ final class Report {
                 : number(Results.median(results.speedUps(row.scenario, row.scenario.lead(), floor, row.peer)));
     }
 
-    /** What its servers did in the best round. */
+    /** The commands that the row's servers ran in its best round. */
     private static String commands(Results.Row row) {
         Measure lead = row.scenario.lead();
         return row.rounds.stream()
@@ -151,7 +151,7 @@ final class Report {
         return all;
     }
 
-    /** Those with results on this store. */
+    /** The scenarios that have results on this store. */
     private List<Scenario> scenarios(Tier tier) {
         return Arrays.stream(Scenario.values())
                 .filter(scenario -> !results.rows(scenario, tier).isEmpty())
@@ -208,7 +208,7 @@ final class Report {
         return lines;
     }
 
-    /** Also well-formed XML. */
+    /** Renders the page, which is also well-formed XML. */
     String html() {
         return render(
                 "report.html",
@@ -282,7 +282,7 @@ final class Report {
         return all;
     }
 
-    /** Bars to the best round, each with a line from there to the worst. */
+    /** Plots a bar for each peer's best round, with a line that extends to its worst. */
     private static Map<String, Object> plot(List<Results.Row> rows, Measure measure) {
         double most = rows.stream()
                 .flatMap(row -> row.values(measure).boxed())

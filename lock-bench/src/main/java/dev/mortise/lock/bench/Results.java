@@ -9,7 +9,7 @@ import java.util.stream.DoubleStream;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** What was measured: by scenario and peer, a sample a round. */
+/** The measurements of a run: one sample per round, for each scenario and peer. */
 final class Results {
     private final Map<Scenario, Map<Peer, Row>> rows = new EnumMap<>(Scenario.class);
 
@@ -18,7 +18,7 @@ final class Results {
         final Peer peer;
         final Scenario scenario;
         final List<Sample> rounds = new ArrayList<>();
-        /** Why it has no samples, or not all. */
+        /** The failure that ended this row's measurement early, if any. */
         @Nullable
         String failure;
 
@@ -27,12 +27,12 @@ final class Results {
             this.scenario = scenario;
         }
 
-        /** Empty if it was not measured here, or never came about. */
+        /** The measure's value in each round that has one. */
         DoubleStream values(Measure measure) {
             return rounds.stream().mapToDouble(round -> round.get(measure)).filter(value -> !Double.isNaN(value));
         }
 
-        /** Of all rounds; NaN if there is none. */
+        /** The best value of all rounds; NaN if there is none. */
         double best(Measure measure) {
             return (measure.lowerIsBetter
                             ? values(measure).min()
@@ -48,19 +48,19 @@ final class Results {
         }
     }
 
-    /** To be filled. */
+    /** Returns the row, and creates it if it is missing. */
     Row row(Scenario scenario, Peer peer) {
         return rows.computeIfAbsent(scenario, key -> new EnumMap<>(Peer.class))
                 .computeIfAbsent(peer, key -> new Row(peer, scenario));
     }
 
-    /** What there is: no rounds, where nothing was measured. */
+    /** Returns the peer's samples; empty if nothing was measured. */
     List<Sample> rounds(Scenario scenario, Peer peer) {
         Row row = rows.getOrDefault(scenario, Map.of()).get(peer);
         return row == null ? List.of() : row.rounds;
     }
 
-    /** Of one tier, in the order of the enum. */
+    /** Returns the rows of one tier, in the order of {@link Peer}. */
     List<Row> rows(Scenario scenario, Tier tier) {
         return rows.getOrDefault(scenario, Map.of()).values().stream()
                 .filter(row -> row.peer.tier() == tier)
@@ -71,7 +71,7 @@ final class Results {
         return rows.values().stream().flatMap(each -> each.values().stream()).toList();
     }
 
-    /** Of the rounds; NaN if nothing was measured. */
+    /** The median of the rounds; NaN if nothing was measured. */
     double median(Scenario scenario, Measure measure, Peer peer) {
         Row row = rows.getOrDefault(scenario, Map.of()).get(peer);
         return row == null ? Double.NaN : median(row.values(measure).toArray());
@@ -91,7 +91,9 @@ final class Results {
                 .orElse(new double[0]);
     }
 
-    /** The first by the second, each within its round: what disturbs the machine disturbs both. */
+    /**
+     * Divides the first peer's value by the second's within each round, so that noise from the machine affects both.
+     */
     double[] ratios(Scenario scenario, Measure measure, Peer first, Peer second) {
         List<Sample> a = rounds(scenario, first);
         List<Sample> b = rounds(scenario, second);
@@ -101,7 +103,7 @@ final class Results {
                 .toArray();
     }
 
-    /** NaN if there is none. */
+    /** Returns NaN for an empty array. */
     static double median(double[] values) {
         double[] sorted = DoubleStream.of(values).sorted().toArray();
         int half = sorted.length / 2;

@@ -3,10 +3,10 @@ package dev.mortise.lock.bench;
 import java.util.Map;
 
 /**
- * What one round of one peer gave.
+ * The results of one peer in one round.
  *
- * @param commands what its servers did, by command, those inside scripts too: each operation, or in {@link Scenario#IDLE}
- *     each second
+ * @param commands the servers' command counts, including those inside scripts: per operation, or per second in
+ *     {@link Scenario#IDLE}
  */
 record Sample(Map<Measure, Double> values, Map<String, Double> commands) {
     double get(Measure measure) {

@@ -4,7 +4,7 @@ import static dev.mortise.lock.bench.Measure.*;
 
 import java.util.List;
 
-/** What is run and reported. The first measure is the one that is compared with the floor. */
+/** The benchmark's scenarios. The first measure of each is the one that is compared with the floor. */
 enum Scenario {
     ALONE("a", "one thread, one name", Workload.ALONE, Deployment.LOOPBACK, 1),
     DISTINCT("b", "32 threads, 32 names", Workload.DISTINCT, Deployment.LOOPBACK, 32),
@@ -18,7 +18,7 @@ enum Scenario {
     MANY_WAITERS("j", "200 clients wait for one name", Workload.QUEUE, Deployment.LOOPBACK, 200),
     RESTART("k", "rolling restart under load", Workload.RESTART, Deployment.CLUSTER, 4);
 
-    /** As on the command line. */
+    /** The letter that selects the scenario on the command line. */
     final String letter;
 
     final String title;

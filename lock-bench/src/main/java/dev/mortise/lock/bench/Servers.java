@@ -11,7 +11,7 @@ import java.util.TreeMap;
 
 /** The servers of one tier, on the loopback. Any thread may close them. */
 interface Servers extends AutoCloseable {
-    /** What clients are told of where they are. */
+    /** The ports that clients connect to. */
     List<Integer> ports();
 
     /** The ports for {@link Deployment#NETWORK}. A cluster gives one follower, so that no client is closer to the leader. */
@@ -27,21 +27,21 @@ interface Servers extends AutoCloseable {
     /** The name of the program, and its version. */
     String version();
 
-    /** What they have counted so far, over all of them. */
+    /** The servers' counters so far, summed over all of them. */
     Counts counts();
 
-    /** What they have used of the processors. */
+    /** The CPU time that the servers have used. */
     Duration cpu();
 
     @Override
     void close();
 
     /**
-     * What servers have counted.
+     * A reading of the servers' counters.
      *
-     * @param calls by the store's own name for a request
-     * @param reads how often they read from a socket, or where that is not counted, how many messages came
-     * @param ownReads those of {@code reads} that were for the counting, between two of these
+     * @param calls the number of requests, by the store's name for each
+     * @param reads the number of socket reads or, if the store does not count those, of received messages
+     * @param ownReads how many of the reads between two readings are caused by the reading itself
      */
     record Counts(Map<String, Long> calls, long reads, long ownReads, double cpuSeconds) {
         Counts since(Counts before) {
@@ -55,7 +55,7 @@ interface Servers extends AutoCloseable {
             return new Counts(more, reads - before.reads - ownReads, 0, cpuSeconds - before.cpuSeconds);
         }
 
-        /** EVAL, EVALSHA, FCALL and their kin. */
+        /** The number of script calls, such as EVAL, EVALSHA and FCALL. */
         long scripts() {
             return calls.entrySet().stream()
                     .filter(each ->
@@ -69,21 +69,19 @@ interface Servers extends AutoCloseable {
         }
     }
 
-    /**
-     * What these processes have used, with those of their children that have ended: PostgreSQL ends one with each connection.
-     */
+    /** The CPU time of these processes and their exited children. PostgreSQL has one child per connection. */
     static Duration cpu(List<Long> pids) {
         long ticks = 0;
         for (long pid : pids) {
             try {
                 String line = Files.readString(Path.of("/proc/" + pid + "/stat"), StandardCharsets.ISO_8859_1);
                 String[] words = line.substring(line.lastIndexOf(')') + 2).split(" ", -1);
-                // utime, stime, cutime, cstime of proc(5), whose third word is the first one here.
+                // These are utime, stime, cutime and cstime of proc(5); the array starts at its third field.
                 for (int i = 11; i <= 14; i++) {
                     ticks += Long.parseLong(words[i]);
                 }
             } catch (IOException e) {
-                // It has ended, and its parent has its time.
+                // The process has exited, and its time is included in its parent's.
             }
         }
         return Duration.ofMillis(ticks * 10);

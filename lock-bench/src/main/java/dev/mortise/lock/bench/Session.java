@@ -1,18 +1,18 @@
 package dev.mortise.lock.bench;
 
-/** A client that is connected. For any threads; ends with its process. */
+/** A connected client. It is thread-safe, and ends with its process. */
 interface Session {
-    /** The lock of this name for one thread: a floor gives it a connection of its own. */
+    /** Returns one thread's handle for the lock of this name. A floor opens a connection for each handle. */
     Door door(String name) throws Exception;
 
-    /** Not for several threads. */
+    /** One thread's handle for a lock. Not thread-safe. */
     interface Door extends AutoCloseable {
-        /** Waits as long as it takes. */
+        /** Waits for the lock without a timeout. */
         void acquire() throws Exception;
 
         void release() throws Exception;
 
-        /** Asks the store whether the lock is still held, and may release it. Any thread may call it, once. */
+        /** Checks in the store that the lock is still held, and may release it. Any thread may call this, once. */
         default boolean verify() throws Exception {
             throw new UnsupportedOperationException("this peer does not hold locks for long");
         }

@@ -3,7 +3,7 @@ package dev.mortise.lock.bench;
 import java.util.Arrays;
 import java.util.Map;
 
-/** How evenly something was shared out, in percent of the mean. */
+/** How evenly the acquisitions were distributed: the smallest and the largest share, in percent of the mean. */
 record Shares(double min, double max, double mean) {
     static Shares of(long[] counts) {
         double mean = Arrays.stream(counts).average().orElseThrow();

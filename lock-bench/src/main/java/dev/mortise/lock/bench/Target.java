@@ -17,7 +17,7 @@ record Target(List<Integer> ports, Deployment deployment, boolean lean) {
         return ports.get(0);
     }
 
-    /** As a URI lists them. */
+    /** The servers as a URI lists them. */
     String hosts() {
         return ports.stream().map(port -> "127.0.0.1:" + port).collect(Collectors.joining(","));
     }

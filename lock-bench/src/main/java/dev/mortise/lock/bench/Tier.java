@@ -21,10 +21,10 @@ enum Tier {
 
     final String title;
 
-    /** The first of the tier's peers. */
+    /** The tier's floor, which is declared first among its peers. */
     final Peer floor;
 
-    /** The floor where clients wait. */
+    /** The floor for scenarios in which clients wait. */
     final Peer handOffFloor;
 
     Tier(String title, Peer floor, Peer handOffFloor) {

@@ -21,14 +21,14 @@ import java.util.logging.LogManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The process in which one peer is measured. It reads commands from its input, and answers each with {@code done …} or
- * {@code failed …}. It ends when its input does.
+ * The process in which one peer is measured. It reads commands from its input, and responds to each with {@code done …}
+ * or {@code failed …}. It exits when its input closes.
  *
  * <ul>
- *   <li>{@code connect DEPLOYMENT PORT…} opens a client, and answers with the monotonic clock.
- *   <li>{@code ready SCENARIO NAME} prepares a round.
- *   <li>{@code go NANOS START} runs it, from a time of the machine's monotonic clock.
- *   <li>{@code finish} ends it, and answers with what is known only then.
+ * <li>{@code connect DEPLOYMENT PORT…} opens a client, and returns the monotonic clock.
+ * <li>{@code ready SCENARIO NAME} prepares a round.
+ * <li>{@code go NANOS START} runs the round, from a time of the machine's monotonic clock.
+ * <li>{@code finish} ends the round, and returns the measures that are known only then.
  * </ul>
  */
 final class Worker {
@@ -40,7 +40,7 @@ final class Worker {
     private final int threadsBefore = liveThreads();
     private final Session session;
 
-    /** One for each waiter. */
+    /** Each waiter has its own client. */
     private final List<Session> clients = new ArrayList<>();
 
     private final List<Door> doors = new ArrayList<>();
@@ -54,10 +54,10 @@ final class Worker {
         session = peer.open(new Target(ports, deployment, false));
     }
 
-    /** The argument is the peer. */
+    /** The only argument is the peer's name. */
     public static void main(String[] args) throws InterruptedException {
         PrintStream answers = System.out;
-        // A library's output must not be taken for an answer.
+        // A library's output must not be mistaken for a response.
         System.setOut(System.err);
         // The peers' logs are discarded too. Failures are counted and reported without them.
         LogManager.getLogManager().reset();
@@ -116,7 +116,7 @@ final class Worker {
     private void ready(Scenario next, String name) throws Exception {
         scenario = next;
         if (scenario.workload != Workload.QUEUE) {
-            // Left over if the last round failed.
+            // Handles are left over if the last round failed.
             doors.clear();
         }
         switch (scenario.workload) {

@@ -1,7 +1,9 @@
 /**
- * Mortise beside the bare floor and beside the libraries people use today: the same machine, the same servers, the same
- * run. {@link dev.mortise.lock.bench.Main} is the command; {@link dev.mortise.lock.bench.Scenario} says what is measured and
- * how, {@link dev.mortise.lock.bench.Peer} who takes part, {@link dev.mortise.lock.bench.Goals} what Mortise is to reach.
+ * Measures Mortise, the floor of bare requests and other lock libraries on the same machine and servers, in one run.
+ *
+ * <p>{@link dev.mortise.lock.bench.Main} is the command. {@link dev.mortise.lock.bench.Scenario} defines what is
+ * measured, {@link dev.mortise.lock.bench.Peer} lists the implementations, and {@link dev.mortise.lock.bench.Goals} has
+ * the targets.
  */
 @NullMarked
 package dev.mortise.lock.bench;

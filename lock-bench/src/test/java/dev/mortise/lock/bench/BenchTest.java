@@ -20,8 +20,8 @@ import org.w3c.dom.Element;
 import org.w3c.dom.NodeList;
 
 /**
- * Every scenario on real servers, too short to say anything about speed: what is counted, and what is told of it. On Redis
- * nearly every peer is alone once, and where many take part a floor and ours stand for the others.
+ * Runs every scenario on real servers, and checks the counts and the report. The runs are too short to measure speed.
+ * On Redis nearly every peer runs the single-thread scenario; in the others, a floor and Mortise stand for all peers.
  */
 @Slow("the benchmark")
 final class BenchTest {
@@ -39,7 +39,7 @@ final class BenchTest {
                 List.of("-XX:TieredStopAtLevel=1"));
     }
 
-    /** Runs it, and checks what holds whatever was run. */
+    /** Runs the plan, and checks the properties that every run must have. */
     private static Results run(Bench.Plan plan) throws Exception {
         List<String> progress = new ArrayList<>();
         Report.Machine before = Report.Machine.now();
@@ -108,7 +108,7 @@ final class BenchTest {
                 assertThat(text.toString()).as("what was not to be measured").doesNotContain(goal.text());
             }
         }
-        // It needs nothing from elsewhere.
+        // The page is self-contained.
         assertThat(page.getElementsByTagName("script").getLength()).isZero();
         assertThat(page.getElementsByTagName("link").getLength()).isZero();
         assertThat(page.getElementsByTagName("img").getLength()).isZero();
@@ -131,8 +131,8 @@ final class BenchTest {
     }
 
     /**
-     * So many of each operation; and one or two beside them, which count for more where a busy machine got few done: a script
-     * that the server did not know, a keeper that came to help, a first lock that came after the warm-up.
+     * Asserts the command's count per operation. One or two extra commands are tolerated, such as a script load or a
+     * first lock after the warm-up, because they weigh more when a busy machine completes few operations.
      */
     private static void assertEach(Sample round, String command, double times) {
         double most = Math.max(0.1, 2 / round.get(Measure.COUNT));
@@ -145,7 +145,7 @@ final class BenchTest {
         run(plan(tier, scenarios, EnumSet.of(ours)));
     }
 
-    /** What one acquire and release ask of the server is exact, where one thread does nothing else. */
+    /** With a single thread, the commands of one acquire and release are exact. */
     @Test
     void commands_of_one_operation() throws Exception {
         Results results = run(plan(Tier.REDIS, EnumSet.of(Scenario.ALONE), peers(Tier.REDIS, Peer.FENCED_LOCK)));
@@ -155,7 +155,7 @@ final class BenchTest {
             assertEach(round, "incr", 1);
             assertEach(round, "get", 1);
             assertEach(round, "del", 1);
-            // Or more: another peer's connection may ask to stay open.
+            // The count can be higher, because another peer's connection may send keep-alives.
             assertThat(round.get(Measure.REQUESTS)).isGreaterThanOrEqualTo(2);
             assertThat(round.get(Measure.SCRIPTS)).isEqualTo(round.commands().get("evalsha"));
         }
@@ -202,7 +202,7 @@ final class BenchTest {
         }
     }
 
-    /** Each has servers of its own, so that a command has one author. */
+    /** Each peer has its own servers, so that every command can be attributed to it. */
     @Test
     void idle() throws Exception {
         Set<Peer> peers = EnumSet.of(Peer.MORTISE_REDIS, Peer.RLOCK, Peer.SPRING);
@@ -270,7 +270,7 @@ final class BenchTest {
         many(Tier.REDLOCK, EnumSet.of(Scenario.ONE_NAME), Peer.MORTISE_REDLOCK);
     }
 
-    /** One thread's requests are exact; who renews meanwhile adds a few messages. */
+    /** One thread's requests are exact, apart from a few keep-alive messages. */
     @Test
     void etcd() throws Exception {
         Results results = run(plan(Tier.ETCD, EnumSet.of(Scenario.ALONE), peers(Tier.ETCD)));
@@ -294,12 +294,12 @@ final class BenchTest {
     @Test
     void etcd_idle() throws Exception {
         Results results = run(plan(Tier.ETCD, EnumSet.of(Scenario.IDLE), peers(Tier.ETCD, Peer.JETCD_LOCK)));
-        // A few messages, whatever is held: none of these is asked for once a tick each.
+        // The number of threads does not grow with the locks held.
         assertThat(results.row(Scenario.IDLE, Peer.MORTISE_ETCD).best(Measure.THREADS))
                 .isBetween(1.0, 30.0);
     }
 
-    /** Two transactions, each through the log: for us as for the floor. */
+    /** Mortise, like the floor, needs two logged transactions per acquire and release. */
     @Test
     void zookeeper() throws Exception {
         for (Peer peer : List.of(Peer.BARE_NODE, Peer.MORTISE_ZOOKEEPER)) {
@@ -312,7 +312,7 @@ final class BenchTest {
         many(Tier.ZOOKEEPER, EnumSet.of(Scenario.ONE_NAME, Scenario.HAND_OFF), Peer.MORTISE_ZOOKEEPER);
     }
 
-    /** Statements, BEGIN included, COMMIT not; of one thread they are exact. */
+    /** The statement counts of one thread are exact. They include BEGIN, but not COMMIT. */
     @Test
     void postgres() throws Exception {
         Results results = run(plan(Tier.POSTGRES, EnumSet.of(Scenario.ALONE), peers(Tier.POSTGRES)));
@@ -330,14 +330,14 @@ final class BenchTest {
             assertEach(round, "UPDATE", 1);
         }
         for (Sample round : results.rounds(Scenario.ALONE, Peer.SHEDLOCK_POSTGRES)) {
-            // On a busy machine its first lock, which inserts a row, comes after the warm-up.
+            // On a busy machine the first acquire, which inserts a row, can come after the warm-up.
             assertEach(round, "BEGIN", 2);
         }
         many(Tier.POSTGRES, EnumSet.of(Scenario.ONE_NAME), Peer.MORTISE_TABLE);
         many(Tier.POSTGRES, EnumSet.of(Scenario.HAND_OFF), Peer.MORTISE_ADVISORY);
     }
 
-    /** By kind of statement. */
+    /** Checks the counts of each kind of statement. */
     @Test
     void mariaDb() throws Exception {
         Results results = run(plan(Tier.MARIADB, EnumSet.of(Scenario.ALONE), peers(Tier.MARIADB)));
@@ -349,7 +349,7 @@ final class BenchTest {
         many(Tier.MARIADB, EnumSet.of(Scenario.HAND_OFF), Peer.MORTISE_ADVISORY_MARIADB);
     }
 
-    /** A process that does not come up is told, with what it ended with, and the rest goes on. */
+    /** A process that fails to start is reported with its exit code, and the run continues. */
     @Test
     void a_peer_that_fails() throws Exception {
         Bench.Plan sound = plan(Tier.REDIS, EnumSet.of(Scenario.ALONE), EnumSet.of(Peer.BARE_PAIR));

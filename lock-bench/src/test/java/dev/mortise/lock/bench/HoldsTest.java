@@ -8,7 +8,7 @@ import java.util.EnumMap;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** What the holds of several processes say together. */
+/** Tests the measures that are derived from the holds of several processes. */
 final class HoldsTest {
     private static Map<Measure, Double> of(int processes, Hold... holds) {
         Holds all = new Holds(processes);
@@ -20,7 +20,7 @@ final class HoldsTest {
         return results;
     }
 
-    /** Only the time from a release to another process's acquire counts, whatever the order in which they are told. */
+    /** Only the time from a release to another process's acquire counts, in whatever order the holds are added. */
     @Test
     void time_counts_between_processes() {
         Map<Measure, Double> results = of(
@@ -38,7 +38,7 @@ final class HoldsTest {
         assertThat(results.get(Measure.SHARE_MAX)).isEqualTo(150);
     }
 
-    /** Two holders at a time are seen, also when a third one began and ended in between. */
+    /** An overlap is found even if a third hold began and ended in between. */
     @Test
     void overlaps_are_seen() {
         assertThat(of(2, new Hold(0, 0, 100), new Hold(1, 99, 200)).get(Measure.OVERLAPS))
@@ -48,7 +48,7 @@ final class HoldsTest {
                 .isEqualTo(2);
     }
 
-    /** A lock that never changed hands was not handed over in no time. */
+    /** If the lock never changed hands, the hand-off time is undefined, not zero. */
     @Test
     void no_change_is_no_time() {
         assertThat(of(2, new Hold(0, 0, 100), new Hold(0, 200, 300)).get(Measure.P50))

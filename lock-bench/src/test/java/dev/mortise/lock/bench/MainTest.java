@@ -18,7 +18,7 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The command, as people call it. */
+/** Runs the command as a user would. */
 @Slow("the benchmark")
 final class MainTest {
     private Process start(Path folder, String... words) throws Exception {
@@ -34,7 +34,7 @@ final class MainTest {
         return DefaultSignals.start(new ProcessBuilder(command).redirectErrorStream(true));
     }
 
-    /** It prints, writes the page, and leaves nothing else. */
+    /** A run prints its results, writes the page, and leaves no other files. */
     @Test
     void a_run(@TempDir Path folder) throws Exception {
         Path page = folder.resolve("page.html");
@@ -139,7 +139,7 @@ final class MainTest {
         }
     }
 
-    /** A wrong word is told before anything is started. */
+    /** An invalid argument is reported before any server starts. */
     @Test
     void wrong_words() {
         assertThat(Main.run("--only", "nothing")).isEqualTo(2);

@@ -6,7 +6,7 @@ import javax.xml.parsers.DocumentBuilderFactory;
 import org.w3c.dom.Document;
 import org.xml.sax.InputSource;
 
-/** The page, as a reader of XML sees it. */
+/** Parses the HTML page as XML. */
 final class Pages {
     private Pages() {}
 

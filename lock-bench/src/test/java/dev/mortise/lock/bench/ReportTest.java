@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** From what was measured to what is told. */
+/** Tests how measurements are reported. */
 final class ReportTest {
     private final Results results = new Results();
 
@@ -41,7 +41,7 @@ final class ReportTest {
         assertThat(goal("lock-redis (a)").measured()).isEqualTo("0.91 (0.33 to 0.91)");
     }
 
-    /** One that is just missed is missed. */
+    /** A narrow miss counts as a miss. */
     @Test
     void a_goal_can_be_missed() {
         add(Scenario.ALONE, Peer.BARE_PAIR, Measure.P50, 84);
@@ -65,7 +65,7 @@ final class ReportTest {
         assertThat(goal("lock-redis (d)").outcome()).isEqualTo(Outcome.NOT_MEASURED);
     }
 
-    /** The order of the peers tells. */
+    /** A peer's tier follows from the declaration order. */
     @Test
     void every_peer_has_its_tier() {
         assertThat(Peer.RLOCK.tier()).isEqualTo(Tier.REDIS);
@@ -78,7 +78,7 @@ final class ReportTest {
         assertThat(Peer.SPRING_MARIADB.tier()).isEqualTo(Tier.MARIADB);
     }
 
-    /** A failure is told in its row, whatever is in it, and takes nothing from the others. */
+    /** A failure is shown, escaped, in its own row, and does not affect the other rows. */
     @Test
     void failures_are_told() {
         add(Scenario.ALONE, Peer.BARE_PAIR, Measure.P50, 100);
@@ -94,7 +94,7 @@ final class ReportTest {
                 .contains("bare: two scripts");
     }
 
-    /** A run of one tier says nothing of the goals of others; what it was to measure and did not is told. */
+    /** A run of one tier omits the targets of other tiers, and reports its own that it could not measure. */
     @Test
     void goals_of_this_run_alone() {
         StringWriter text = new StringWriter();

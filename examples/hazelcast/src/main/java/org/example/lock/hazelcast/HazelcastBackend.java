@@ -35,28 +35,28 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /**
- * Locks in a map of Hazelcast: each call is one {@link Step} on the row of its name. A wait listens for rows that are freed,
- * asks again when that of its name is, and once a second in case the message was lost.
+ * Keeps locks in a Hazelcast map. Each call runs one {@link Step} on the row of its name. A waiter listens for released
+ * rows, and retries when its own is released, and once a second in case a notification was lost.
  */
 final class HazelcastBackend implements LockBackend {
     /**
-     * Nothing about servers that are lost or cut off: each part of a cluster that falls apart goes on with its copy, and
-     * members that end together take rows along, with the tokens. How many may end depends on settings and on luck.
+     * Declares no server failures. After a partition, each part of the cluster continues with its own copy, and members
+     * that fail together lose their rows and tokens.
      */
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
             .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS)
             .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS)
             .leases(Duration.ofMillis(50), Duration.ofDays(365), Duration.ofMillis(1))
-            // A member that takes a row over counts from its arrival.
+            // A member that takes over a row counts the remaining lease from the row's arrival.
             .freedWithin(lease -> lease.plusMillis(200))
             .outlivesClient(true)
             .build();
 
     private static final Duration PAUSE = Duration.ofMillis(20);
-    private static final long LOOK_AGAIN = TimeUnit.SECONDS.toNanos(1);
+    private static final long POLL_INTERVAL = TimeUnit.SECONDS.toNanos(1);
     private static final long RECONNECT = TimeUnit.MILLISECONDS.toNanos(10);
 
-    /** The first call finds connections that are still being made, and members that have just begun. */
+    /** The timeout of the first call, which may have to wait for new connections and members that are starting. */
     private static final Duration OPEN = Duration.ofSeconds(10);
 
     private final String store;
@@ -78,9 +78,9 @@ final class HazelcastBackend implements LockBackend {
     }
 
     /**
-     * Looks at the settings of the map first.
+     * Opens a backend, after checking the map's settings.
      *
-     * @param shutdown what {@link #close} does at the end
+     * @param shutdown runs at the end of {@link #close}
      */
     static HazelcastBackend open(
             String store, HazelcastInstance hazelcast, String map, BackendContext context, Runnable shutdown) {
@@ -88,7 +88,7 @@ final class HazelcastBackend implements LockBackend {
             IMap<String, Row> rows = hazelcast.getMap(map);
             HazelcastBackend backend = new HazelcastBackend(store, rows, context, shutdown);
             Duration patience = context.callTimeout().compareTo(OPEN) > 0 ? context.callTimeout() : OPEN;
-            String wrong = backend.new Call<>("open", map, new Step.Check(map), patience).answer();
+            String wrong = backend.new Call<>("open", map, new Step.Check(map), patience).response();
             if (!wrong.isEmpty()) {
                 throw new LockStoreException(
                         store,
@@ -118,7 +118,7 @@ final class HazelcastBackend implements LockBackend {
         long begun = context.nanoTime();
         Semaphore freed = new Semaphore(0);
         if (end > 0) {
-            // Before the first look: what is freed after it is not missed.
+            // Registers before the first request, so that no later release is missed.
             waits.computeIfAbsent(claim.name(), name -> ConcurrentHashMap.newKeySet()).add(freed);
         }
         try {
@@ -134,7 +134,7 @@ final class HazelcastBackend implements LockBackend {
                 if (left <= 0) {
                     return Attempt.held(PAUSE, Duration.ofNanos(rest));
                 }
-                long pause = Math.min(left, Math.min(rest + PAUSE.toNanos(), LOOK_AGAIN));
+                long pause = Math.min(left, Math.min(rest + PAUSE.toNanos(), POLL_INTERVAL));
                 boolean told = freed.tryAcquire(pause, TimeUnit.NANOSECONDS);
                 if (closed) {
                     throw gone("acquire " + claim);
@@ -158,7 +158,7 @@ final class HazelcastBackend implements LockBackend {
             return call("acquire " + claim, claim.name(), new Step.Acquire(claim.owner(), nanos(claim.lease())))
                     .interruptibly();
         } catch (InterruptedException e) {
-            // Behind the acquire; the caller releases too, and waits for it.
+            // This release is ordered after the acquire. The client sends its own release too, and waits for that one.
             send(claim.name(), new Step.Release(claim.owner()));
             throw e;
         }
@@ -179,7 +179,7 @@ final class HazelcastBackend implements LockBackend {
         for (Map.Entry<Grant, Call<Boolean>> each : asked.entrySet()) {
             Grant grant = each.getKey();
             try {
-                if (each.getValue().answer()) {
+                if (each.getValue().response()) {
                     live.add(grant.renewed(since.get(grant)));
                 } else {
                     ended.add(grant);
@@ -196,20 +196,20 @@ final class HazelcastBackend implements LockBackend {
 
     @Override
     public boolean release(Claim claim) {
-        return call("release " + claim, claim.name(), new Step.Release(claim.owner())).answer();
+        return call("release " + claim, claim.name(), new Step.Release(claim.owner())).response();
     }
 
     @Override
     public Optional<Grant> adopt(Grant held, Claim heir) {
         long since = context.nanoTime();
         Step<Row> step = new Step.Adopt(held.owner(), held.token(), heir.owner(), nanos(heir.lease()));
-        Row row = call("adopt " + heir, heir.name(), step).answer();
+        Row row = call("adopt " + heir, heir.name(), step).response();
         return row == null ? Optional.empty() : Optional.of(heir.granted(lease(heir.lease()), row.token(), since));
     }
 
     @Override
     public Optional<Holder> holder(String name) {
-        Row row = call("look at " + Claim.printable(name), name, new Step.Look()).answer();
+        Row row = call("look at " + Claim.printable(name), name, new Step.Read()).response();
         return row == null
                 ? Optional.empty()
                 : Optional.of(Holder.of(row.owner(), row.token(), Duration.ofNanos(Math.max(0, row.rest()))));
@@ -225,7 +225,7 @@ final class HazelcastBackend implements LockBackend {
         try {
             rows.removeEntryListener(listener);
         } catch (HazelcastException | IllegalStateException e) {
-            // The cluster forgets it with this client.
+            // The cluster drops the listener when this client disconnects.
         }
         shutdown.run();
     }
@@ -235,7 +235,7 @@ final class HazelcastBackend implements LockBackend {
         return store;
     }
 
-    /** The lease as it is kept: no shorter than the shortest, in whole milliseconds. */
+    /** Raises the lease to the minimum, and rounds it up to milliseconds. */
     private static Duration lease(Duration asked) {
         long millis = asked.plusNanos(999_999).toMillis();
         return Duration.ofMillis(Math.max(millis, GUARANTEES.shortestLease().toMillis()));
@@ -264,7 +264,7 @@ final class HazelcastBackend implements LockBackend {
         return new LockStoreException(store, what + ": the client is closed", "open another", true, null);
     }
 
-    /** A step that was sent, and the end of the wait for its answer. */
+    /** A step that was sent, with the deadline for its response. */
     private final class Call<R> {
         private final String what;
         private final String name;
@@ -282,8 +282,8 @@ final class HazelcastBackend implements LockBackend {
             this.sent = send(name, step);
         }
 
-        /** Its thread's interrupt waits: half a release would be worse. */
-        R answer() {
+        /** Waits for the response through interrupts, so that a release is not abandoned halfway. */
+        R response() {
             boolean interrupted = false;
             try {
                 while (true) {
@@ -300,7 +300,10 @@ final class HazelcastBackend implements LockBackend {
             }
         }
 
-        /** Without a connection to any member nothing was sent: that is tried again, for connections are soon made anew. */
+        /**
+         * Waits for the response. A step that was not sent, because no member was connected, is retried until the
+         * deadline.
+         */
         R interruptibly() throws InterruptedException {
             while (true) {
                 try {

@@ -12,7 +12,7 @@ import java.time.Duration;
 import java.util.Objects;
 
 /**
- * Locks in the Hazelcast cluster that the application is a member of, or a client.
+ * Locks in a Hazelcast cluster of which the application is a member or a client.
  *
  * <pre>{@code
  * HazelcastInstance hazelcast = Hazelcast.newHazelcastInstance(HazelcastLocks.configure(new Config()));
@@ -22,19 +22,19 @@ import java.util.Objects;
 public final class HazelcastLocks {
     static final String MAP = "mortise.locks";
 
-    /** The longest that a client gives a call by itself. */
+    /** The default call timeout of a {@code LockClient}. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private HazelcastLocks() {}
 
     /**
-     * Adds what the locks need to the settings of a member; every member must have it, and this jar. A map of that name that is
-     * there already is replaced.
+     * Adds the settings that the locks need to a member's configuration, replacing any for the same map. Every member
+     * needs these settings, and this jar on its class path.
      *
-     * @return the same settings
+     * @return the same configuration
      */
     public static Config configure(Config member) {
-        // An answer that the copies have not confirmed is none.
+        // An operation must fail unless the backups have acknowledged it.
         member.setProperty(ClusterProperty.FAIL_ON_INDETERMINATE_OPERATION_STATE.getName(), "true");
         return member.addMapConfig(new MapConfig(MAP)
                 .setInMemoryFormat(InMemoryFormat.OBJECT)
@@ -43,7 +43,7 @@ public final class HazelcastLocks {
     }
 
     /**
-     * Locks for the default lease of 30 seconds or longer ones.
+     * Opens a backend whose call timeout suits the default lease of 30 seconds, or a longer one.
      *
      * @see #over(HazelcastInstance, BackendContext)
      */
@@ -52,12 +52,13 @@ public final class HazelcastLocks {
     }
 
     /**
-     * Locks in the map {@code mortise.locks} of this cluster; users of {@code hazelcast://} and of this exclude each other.
+     * Opens a backend on the map {@code mortise.locks} of this cluster. It shares its locks with clients that use
+     * {@code hazelcast://}.
      *
-     * @param hazelcast a member or a client; stays the caller's, and is not shut down
-     * @param context the ticker of the client, and its call timeout: at most a quarter of its shortest lease
-     * @throws dev.mortise.lock.LockStoreException if the cluster does not answer, or its map is set up so that locks would be
-     *     lost; says what to do
+     * @param hazelcast a member or a client; the backend does not shut it down
+     * @param context the client's ticker and call timeout, which must be at most a quarter of its shortest lease
+     * @throws dev.mortise.lock.LockStoreException if the cluster does not respond, or the map's settings could lose
+     *     locks
      */
     public static LockBackend over(HazelcastInstance hazelcast, BackendContext context) {
         Objects.requireNonNull(hazelcast, "hazelcast");

@@ -19,8 +19,8 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Opens locks in a Hazelcast cluster, as a client of it: {@code hazelcast://member,member:5702/cluster}. Found by its scheme;
- * not for users.
+ * Connects to a Hazelcast cluster as a client, for URIs such as {@code hazelcast://member,member:5702/cluster}.
+ * Applications do not use this class directly.
  */
 public final class HazelcastProvider implements BackendProvider {
     private static final String SCHEME = "hazelcast";
@@ -52,7 +52,7 @@ public final class HazelcastProvider implements BackendProvider {
         }
     }
 
-    /** A client that is connected. */
+    /** Returns a Hazelcast client once it has connected. */
     static HazelcastInstance connect(StoreUri uri, BackendContext context) {
         if (uri.user().isPresent() || uri.password().isPresent()) {
             throw new IllegalArgumentException("user and password mean nothing to hazelcast://");
@@ -67,7 +67,8 @@ public final class HazelcastProvider implements BackendProvider {
         uri.hosts().forEach(host -> config.getNetworkConfig().addAddress(host.toString()));
         int millis = (int) Math.min(context.callTimeout().toMillis(), 60_000);
         config.getNetworkConfig().setConnectionTimeout(Math.max(1, millis));
-        // It goes on trying for ever, and calls fail at once meanwhile: those who call have deadlines of their own.
+        // The client reconnects indefinitely, and calls fail at once meanwhile, because callers have their own
+        // deadlines.
         config.getConnectionStrategyConfig()
                 .setAsyncStart(true)
                 .setReconnectMode(ReconnectMode.ASYNC)
@@ -75,11 +76,11 @@ public final class HazelcastProvider implements BackendProvider {
                 .setInitialBackoffMillis(20)
                 .setMaxBackoffMillis(500)
                 .setClusterConnectTimeoutMillis(-1);
-        // What is not answered by then is not sent again.
+        // Hazelcast stops resending a request after this time.
         config.setProperty(
                 ClientProperty.INVOCATION_TIMEOUT_SECONDS.getName(), String.valueOf(Math.max(1, millis / 1000)));
-        // Copies confirm to the member, which answers then. They would to this client too, but not while it has no connection
-        // to them yet: its first calls hung.
+        // Backups acknowledge to the primary, which then responds. Acknowledgements to the client would hang its first
+        // calls, while it has no connection to the backups yet.
         config.setBackupAckToClientEnabled(false);
         CountDownLatch connected = new CountDownLatch(1);
         config.addListenerConfig(new com.hazelcast.config.ListenerConfig((com.hazelcast.core.LifecycleListener) event -> {

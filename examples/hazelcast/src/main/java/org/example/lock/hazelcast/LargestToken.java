@@ -6,12 +6,12 @@ import com.hazelcast.spi.merge.MergingValue;
 import com.hazelcast.spi.merge.SplitBrainMergePolicy;
 
 /**
- * When a cluster that fell apart comes together again, each name keeps the row with the larger token, so that at least from
- * then on tokens grow. Named in the settings of the members' map; see {@link HazelcastLocks#configure}.
+ * Merges a cluster after a partition by keeping each name's row with the larger token, so that tokens grow from then
+ * on. {@link HazelcastLocks#configure} installs it.
  */
 public final class LargestToken implements SplitBrainMergePolicy<Object, MergingValue<Object>, Object> {
 
-    /** For Hazelcast. */
+    /** Hazelcast creates the policy by reflection. */
     public LargestToken() {}
 
     @Override

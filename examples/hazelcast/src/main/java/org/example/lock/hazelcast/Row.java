@@ -5,15 +5,15 @@ import java.io.Serial;
 import java.io.Serializable;
 
 /**
- * What the map keeps for a name, for ever: the owner of the live claim, if there is one, and the token given last.
+ * The map's permanent entry for a name: the owner of the live claim, if there is one, and the last token.
  *
- * <p>The end of the lease is a reading of this JVM's {@code System.nanoTime()}, which means nothing to another JVM: what is
- * sent is the rest of the lease, and whoever receives it counts from its arrival. So no wall clock is asked anywhere, and a
- * member that takes over ends no lease early.
+ * <p>The end of the lease is a reading of this JVM's {@code System.nanoTime()}, which means nothing in another JVM. The
+ * serialized form therefore has the remaining time, and the receiver counts it from the arrival. No wall clock is used,
+ * and a member that takes over never ends a lease early.
  *
- * @param owner the owner id, or empty: the lock is free
- * @param token of the latest grant; 0 if there was none
- * @param end of the lease, by the clock of this JVM
+ * @param owner the owner id; empty if the lock is free
+ * @param token the token of the latest grant; 0 if there was none
+ * @param end the end of the lease, by the clock of this JVM
  */
 record Row(String owner, long token, long end) implements Serializable {
     static final Row NEW = new Row("", 0, 0);
@@ -31,7 +31,7 @@ record Row(String owner, long token, long end) implements Serializable {
         return end - System.nanoTime();
     }
 
-    /** The same claim or another, with a lease from now on. */
+    /** Creates a row whose lease starts now. */
     static Row from(String owner, long token, long lease) {
         return new Row(owner, token, System.nanoTime() + lease);
     }
@@ -41,9 +41,9 @@ record Row(String owner, long token, long end) implements Serializable {
         return new Sent(Sent.FORMAT, owner, token, rest());
     }
 
-    /** On its way to another JVM. */
+    /** The serialized form of a row. */
     private record Sent(int format, String owner, long token, long rest) implements Serializable {
-        /** Raised when the meaning of what is kept changes. */
+        /** Increase this when the meaning of the stored data changes. */
         private static final int FORMAT = 1;
 
         @Serial

@@ -12,11 +12,11 @@ import com.hazelcast.spi.properties.ClusterProperty;
 import java.util.Map;
 
 /**
- * One atomic step on the row of a name. It is carried out by the member that has the row, on the one thread that may touch
- * it; members that keep a copy are then told what became of it. They do not repeat the step: by their clocks a lease that has
- * just ended may still be live, and their copy would be another lock.
+ * One atomic step on the row of a name. The member that owns the row runs it on that partition's thread, and sends the
+ * result to the backups. The backups do not repeat the step, because by their clocks an expired lease may still be
+ * live, and their row would then differ.
  *
- * @param <R> the answer
+ * @param <R> the type of the result
  */
 abstract class Step<R> implements EntryProcessor<String, Row, R> {
     private static final long serialVersionUID = 1;
@@ -31,10 +31,10 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         return take(entry);
     }
 
-    /** Null, as it is when nothing was written, means none. */
+    /** Returns null if the step wrote nothing, so that the backups do nothing. */
     @Override
     public final EntryProcessor<String, Row, R> getBackupProcessor() {
-        @SuppressWarnings("unchecked") // Nobody reads its answer.
+        @SuppressWarnings("unchecked") // The result of a backup processor is never read.
         EntryProcessor<String, Row, R> copy = (EntryProcessor<String, Row, R>) written;
         return copy;
     }
@@ -48,7 +48,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         written.process(entry);
     }
 
-    /** Writes what the step has written, with a lease that counts from here. */
+    /** Writes a step's result to a row, with a lease that starts when this runs. */
     private record Copy(String owner, long token, long lease) implements EntryProcessor<String, Row, Void> {
         @Override
         public Void process(Map.Entry<String, Row> entry) {
@@ -57,7 +57,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers the row as it then is: of this owner, or of the one that holds it. */
+    /** Acquires the lock if it is free, and returns the row, whose owner shows the outcome. */
     static final class Acquire extends Step<Row> {
         private static final long serialVersionUID = 1;
         private final String owner;
@@ -80,7 +80,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers whether this grant is live. */
+    /** Renews a grant, and returns whether it was live. */
     static final class Renew extends Step<Boolean> {
         private static final long serialVersionUID = 1;
         private final String owner;
@@ -104,7 +104,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers whether it ended a live claim. */
+    /** Releases the owner's claim, and returns whether it was live. */
     static final class Release extends Step<Boolean> {
         private static final long serialVersionUID = 1;
         private final String owner;
@@ -124,7 +124,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers the heir's row, or null if it inherits nothing. */
+    /** Transfers a live claim to the heir, and returns its row; null if the claim has ended or has another owner. */
     static final class Adopt extends Step<Row> {
         private static final long serialVersionUID = 1;
         private final String owner;
@@ -153,8 +153,8 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers the row of a live claim, or null. */
-    static final class Look extends Step<Row> implements ReadOnly {
+    /** Returns the row of a live claim, or null. */
+    static final class Read extends Step<Row> implements ReadOnly {
         private static final long serialVersionUID = 1;
 
         @Override
@@ -163,7 +163,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Answers what is wrong with the map's settings on the member, or an empty text. */
+    /** Returns what is wrong with the map's settings on the member, or an empty string. */
     static final class Check extends Step<String> implements ReadOnly, HazelcastInstanceAware {
         private static final long serialVersionUID = 1;
         private final String map;
@@ -203,7 +203,7 @@ abstract class Step<R> implements EntryProcessor<String, Row, R> {
         }
     }
 
-    /** Of the rows that are written, those of locks that became free. */
+    /** Selects the updates that release a lock. */
     record Freed() implements Predicate<String, Row> {
         @Override
         public boolean apply(Map.Entry<String, Row> entry) {

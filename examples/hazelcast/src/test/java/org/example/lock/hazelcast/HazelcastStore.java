@@ -36,12 +36,12 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
-/** A cluster of three members in JVMs of their own, and networks before them that fail as they are told. */
+/** A cluster of three members in separate JVMs, behind proxies that inject network faults. */
 class HazelcastStore implements Store {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
     private static final Duration RECOVERY = Duration.ofSeconds(120);
 
-    /** What Hazelcast asks for at its start, with a warning, where it does not get it. */
+    /** The JVM options without which Hazelcast warns at start-up. */
     private static final List<String> OPENED = List.of(
             "--add-modules=java.se",
             "--add-exports=java.base/jdk.internal.ref=ALL-UNNAMED",
@@ -54,7 +54,7 @@ class HazelcastStore implements Store {
     private final String map;
     private final HazelcastInstance admin;
 
-    /** A member: its process, which comes and goes, and how others reach it. */
+    /** One member: its restartable process, and its proxies for members and for clients. */
     private static final class Server {
         final int memberPort = freePort();
         final int clientPort = freePort();
@@ -121,9 +121,9 @@ class HazelcastStore implements Store {
     }
 
     /**
-     * A cluster.
+     * Starts a cluster.
      *
-     * @param map the one whose requests are lost and held up
+     * @param map the map whose responses the faults lose, and whose requests they block
      */
     HazelcastStore(int members, String map) throws Exception {
         this.map = map;
@@ -184,7 +184,7 @@ class HazelcastStore implements Store {
         }
     }
 
-    /** Where clients come in, over the networks that fail. */
+    /** The URI for clients, which goes through the proxies. */
     final StoreUri address() {
         return StoreUri.parse(
                 servers.stream()
@@ -211,7 +211,7 @@ class HazelcastStore implements Store {
     @Override
     public void evict(String name) {
         IMap<String, Row> rows = admin.getMap(HazelcastLocks.MAP);
-        Row row = rows.executeOnKey(name, new Step.Look());
+        Row row = rows.executeOnKey(name, new Step.Read());
         if (row != null) {
             rows.executeOnKey(name, new Step.Release(row.owner()));
         }
@@ -252,7 +252,7 @@ class HazelcastStore implements Store {
             eachFromClients(network -> network.delayReplies(by));
         }
 
-        /** The request goes to the member that has the row: only one of the networks may lose an answer. */
+        /** The request may go to any member, so all proxies watch for it, and only one response is lost. */
         @Override
         public BooleanSupplier loseReply() {
             return TcpProxy.loseReplyTo(
@@ -260,7 +260,7 @@ class HazelcastStore implements Store {
                     servers.stream().map(server -> server.fromClients).toList());
         }
 
-        /** A step waits, on the member, for whoever has locked the key. */
+        /** Locking the key makes a step wait on its member. */
         @Override
         public Optional<AutoCloseable> holdUp(String name) {
             IMap<String, Object> rows = admin.getMap(map);
@@ -273,7 +273,7 @@ class HazelcastStore implements Store {
             eachFromClients(TcpProxy::heal);
         }
 
-        /** Two hold at a time only if the members are back before the lease of the first is over. */
+        /** Two holders occur only if the members restart before the first holder's lease ends. */
         @Override
         public Set<StoreEvent> seldom() {
             return Set.of(StoreEvent.RESTART_WITHOUT_DATA);
@@ -308,7 +308,7 @@ class HazelcastStore implements Store {
                         network.refuse(true);
                         network.cut();
                     });
-                    // Each one is a cluster of its own now, and leads it.
+                    // Each member now forms its own cluster.
                     await(1, servers);
                     yield () -> {
                         eachFromMembers(TcpProxy::heal);

@@ -9,11 +9,11 @@ import com.hazelcast.core.HazelcastInstance;
 import java.util.List;
 
 /**
- * A member in a JVM of its own, to be killed. It prints a line for each change, the number of members that it knows, and ends
- * when its standard input does, and so with the process that started it.
+ * A member in its own JVM, which a test can kill. It prints the number of known members at each change, and exits when
+ * its standard input closes, and so with its parent.
  *
- * <p>Arguments: cluster, port for members, where members reach it, port for clients, where clients reach it, and where all
- * members are reached.
+ * <p>The arguments are: the cluster name, the port and the public address for members, the port and the public address
+ * for clients, and the addresses of all members.
  */
 final class Member {
     static final int PARTITIONS = 31;
@@ -29,13 +29,13 @@ final class Member {
         config.setProperty("hazelcast.partition.count", String.valueOf(PARTITIONS));
         config.setProperty("hazelcast.operation.thread.count", "2");
         config.setProperty("hazelcast.socket.bind.any", "false");
-        // Parts that find each other again become one soon.
+        // The parts of a split cluster merge within seconds.
         config.setProperty("hazelcast.merge.first.run.delay.seconds", "1");
         config.setProperty("hazelcast.merge.next.run.delay.seconds", "1");
         config.setProperty("hazelcast.wait.seconds.before.join", "0");
         config.getMetricsConfig().setEnabled(false);
         config.getJetConfig().setEnabled(false);
-        // Members and clients come in by ports of their own, so that the network between members can fail alone.
+        // Members and clients use separate ports, so that the network between members can fail alone.
         config.getAdvancedNetworkConfig()
                 .setEnabled(true)
                 .setMemberEndpointConfig(endpoint(arguments[1], arguments[2]))
@@ -61,7 +61,7 @@ final class Member {
         });
         System.out.println(member.getCluster().getMembers().size());
         while (System.in.read() >= 0) {
-            // Until its end.
+            // Reads until standard input closes.
         }
         Runtime.getRuntime().halt(0);
     }

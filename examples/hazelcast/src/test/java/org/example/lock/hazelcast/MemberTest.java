@@ -14,7 +14,7 @@ import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** Locks in the Hazelcast that the application is itself a member of. */
+/** Tests the backend in an application that is itself a member of the cluster. */
 class MemberTest {
     private static HazelcastInstance member(Config config) {
         config.setClusterName("member-test");
@@ -26,7 +26,6 @@ class MemberTest {
         return Hazelcast.newHazelcastInstance(config);
     }
 
-    /** A member and a client of the cluster, found by its scheme, exclude each other. */
     @Test
     void memberAndClientExcludeEachOther() throws InterruptedException {
         HazelcastInstance hazelcast = member(HazelcastLocks.configure(new Config()));
@@ -46,7 +45,7 @@ class MemberTest {
         }
     }
 
-    /** A cluster whose settings would lose locks is refused, with what to do. */
+    /** The error says how to correct the settings. */
     @Test
     void settingsThatLoseLocksAreRefused() {
         HazelcastInstance hazelcast = member(new Config());

@@ -18,8 +18,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The lock that comes to mind first: Hazelcast's own lock of a map's key, with a lease, and a token from its generator of
- * identifiers. It works when it is tried out; {@link NaiveTest} has what is wrong with it.
+ * The obvious implementation: Hazelcast's own lock on a map key, with a lease, and a token from its id generator. It
+ * passes a simple test; {@link NaiveTest} shows the rules that it breaks.
  */
 final class NaiveBackend implements LockBackend {
     static final String MAP = "naive.locks";
@@ -56,7 +56,7 @@ final class NaiveBackend implements LockBackend {
         return locks.tryLock(name, 0, TimeUnit.MILLISECONDS, lease.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    /** To lock once more is how the lease of a lock is lengthened. */
+    /** Hazelcast extends a lock's lease when it is locked again. */
     @Override
     public Renewal renew(Collection<Grant> grants) {
         List<Grant> live = new ArrayList<>();
@@ -75,7 +75,7 @@ final class NaiveBackend implements LockBackend {
         return Renewal.of(live, ended);
     }
 
-    /** Not {@code unlock}: that wants the thread that locked. */
+    /** Uses {@code forceUnlock}, because {@code unlock} must be called by the thread that locked. */
     @Override
     public boolean release(Claim claim) {
         boolean locked = locks.isLocked(claim.name());

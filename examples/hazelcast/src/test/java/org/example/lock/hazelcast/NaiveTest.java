@@ -16,7 +16,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
 
-/** What is wrong with {@link NaiveBackend}, by the numbers of the rules that it breaks. */
+/** Shows which rules {@link NaiveBackend} breaks, and why. */
 class NaiveTest {
     private static final Map<String, String> CAUSES = new TreeMap<>(Map.ofEntries(
             Map.entry("1.1", "the owner is the client's thread: whoever comes by the same one gets the lock beside its holder"),
@@ -31,7 +31,7 @@ class NaiveTest {
             Map.entry("5.3", "the same"),
             Map.entry("5.5", "the same")));
 
-    /** Rules that it keeps; what is judged must not be broken altogether. */
+    /** Rules that the naive backend passes, which shows that the kit does not fail everything. */
     private static final Set<String> KEPT = Set.of("0.2", "0.3", "1.3", "1.4", "4.1", "5.1", "5.4");
 
     private static final class NaiveStore extends HazelcastStore {
@@ -60,7 +60,7 @@ class NaiveTest {
         @Override
         public Optional<Faults> faults() {
             return Optional.of(new HazelcastFaults() {
-                /** Nothing waits for a lock that is in the way of nothing else. */
+                /** The naive backend never waits on a member, so its requests cannot be blocked. */
                 @Override
                 public Optional<AutoCloseable> holdUp(String name) {
                     return Optional.empty();

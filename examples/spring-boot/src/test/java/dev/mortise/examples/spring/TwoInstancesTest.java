@@ -67,7 +67,8 @@ class TwoInstancesTest {
             String runs = "FROM report WHERE written > '" + since + "'";
             await().atMost(Duration.ofMinutes(1))
                     .until(() -> Integer.parseInt(postgres.text("SELECT count(*) " + runs)) >= 4);
-            // A row is written some time after its mark, so single gaps vary. The first row may be of an earlier mark.
+            // A row is written some time after its mark, so single gaps vary. The first row may belong to an earlier
+            // mark.
             String most = "2 + extract(epoch FROM clock_timestamp() - '" + since + "') / " + INTERVAL_SECONDS;
             assertThat(postgres.text("SELECT (count(*) <= " + most + ")::text " + runs))
                     .isEqualTo("true");

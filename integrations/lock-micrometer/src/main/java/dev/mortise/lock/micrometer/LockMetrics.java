@@ -17,7 +17,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 
 /**
- * Records the events of one client as meters. For any thread.
+ * Records the events of one client as meters. Thread-safe.
  *
  * <pre>{@code
  * LockMetrics metrics = new LockMetrics();
@@ -38,18 +38,22 @@ public final class LockMetrics implements LockListener, MeterBinder {
     private final Function<String, Iterable<Tag>> nameTags;
     private final Map<Tags, Meters> meters = new ConcurrentHashMap<>();
 
-    /** The token by name. A client holds one lease of a name at a time, but can report the end of one after the next. */
+    /**
+     * The held token of each name. A client holds one lease of a name at a time, but may report its end after the next
+     * has begun.
+     */
     private final Map<String, Long> held = new ConcurrentHashMap<>();
 
-    /** Meters without tags for lock names, whose number is usually unbounded. */
+    /** Creates meters without tags for lock names, whose number is usually unbounded. */
     public LockMetrics() {
         this(Tags.empty());
     }
 
-    /** The same with tags on all meters, which tell several clients apart. */
+    /** Creates meters with these tags, which can distinguish several clients. */
     public LockMetrics(Iterable<Tag> tags) {
         this(tags, name -> Tags.empty());
-        meters.put(commonTags, new Meters(registry, commonTags)); // So that the counters start at zero.
+        // Registers the counters now, so that they start at zero.
+        meters.put(commonTags, new Meters(registry, commonTags));
     }
 
     /**

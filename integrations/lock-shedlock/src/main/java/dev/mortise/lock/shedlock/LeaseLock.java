@@ -45,7 +45,7 @@ final class LeaseLock extends AbstractSimpleLock {
         Held held = new Held(lock, lease, timer, new CompletableFuture<>());
         lease.onLoss(loss -> {
             LOG.log(Level.WARNING, "a ShedLock task is running without its lock: " + loss);
-            // A closing client releases a lock when its callbacks return, so this one waits for the task.
+            // A closing client releases a lock when its loss callbacks return, so this callback waits for the task.
             held.ended().join();
         });
         return new LeaseLock(configuration, held);

@@ -13,7 +13,7 @@ import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 
 /**
- * A ShedLock provider on any store of Mortise. For any thread. It does not close the client.
+ * A ShedLock provider on any store of Mortise. Thread-safe. It does not close the client.
  *
  * <p>{@code lockAtLeastFor} is the name's {@linkplain DistributedLock#mark() mark}, which outlasts the process. The lock
  * itself is a renewed lease that is released after {@code lockAtMostFor}. So a holder that crashes, or cannot reach the

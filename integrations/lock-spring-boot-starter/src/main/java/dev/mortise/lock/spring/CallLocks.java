@@ -13,7 +13,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** The locks of one method call. They are released when the last of its users is done: the call, its stage, its transaction. */
+/** The locks of one method call. They are released when the call, its stage and its transaction have all finished. */
 final class CallLocks {
     private record Held(Lease lease, Runnable release) {}
 
@@ -75,7 +75,7 @@ final class CallLocks {
 
     private static Held forAnyThread(Lease lease) {
         CompletableFuture<Void> released = new CompletableFuture<>();
-        // A closing client releases a lock when its callbacks return, so this one waits for the work.
+        // A closing client releases a lock when its loss callbacks return, so this callback waits for the work.
         lease.onLoss(loss -> released.join());
         return new Held(lease, () -> {
             try (lease) {

@@ -59,7 +59,7 @@ final class ClientFactory {
                     "Give a bean's name, or put a URL in mortise.uri instead." + dataSourceHint(),
                     null);
         }
-        beans.registerDependentBean(name, beanName); // So that the pool closes after the client.
+        beans.registerDependentBean(name, beanName); // The dependency makes the pool close after the client.
         Map<String, String> options = properties.options();
         Duration lease = take(options, ClientOptions.LEASE);
         boolean timeoutGiven = options.containsKey(ClientOptions.CALL_TIMEOUT.name());

@@ -23,10 +23,10 @@ import org.springframework.util.function.SingletonSupplier;
 @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
 @Import(LockedConfiguration.Proxies.class)
 final class LockedConfiguration {
-    /** Inside method security, and outside transactions, caches and retries at their default orders. */
+    /** Runs inside method security, and outside transactions, caches and retries at their default orders. */
     private static final int ORDER = Ordered.LOWEST_PRECEDENCE - 100;
 
-    /** Without this, {@code spring.aop.auto=false} would turn every lock off in silence. */
+    /** Without this, {@code spring.aop.auto=false} would silently turn every lock off. */
     static final class Proxies implements ImportBeanDefinitionRegistrar {
         @Override
         public void registerBeanDefinitions(AnnotationMetadata metadata, BeanDefinitionRegistry registry) {

@@ -31,7 +31,8 @@ final class LockedValidator implements BeanPostProcessor {
         try {
             return ReflectionUtils.getUniqueDeclaredMethods(type, ReflectionUtils.USER_DECLARED_METHODS);
         } catch (IllegalStateException e) {
-            return new Method[0]; // A library's bean whose signatures name an absent optional dependency.
+            // A library's bean has signatures that name an absent optional dependency, and cannot be inspected.
+            return new Method[0];
         }
     }
 }

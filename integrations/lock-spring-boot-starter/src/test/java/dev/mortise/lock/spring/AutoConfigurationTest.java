@@ -111,7 +111,7 @@ class AutoConfigurationTest {
         }
     }
 
-    /** Such an executor waits for its tasks only when it is destroyed, and it is created before the client. */
+    /** The executor waits for its tasks only when it is destroyed, and it is created before the client. */
     @Test
     void theClientClosesAfterTheExecutors() {
         CountDownLatch destroying = new CountDownLatch(1);

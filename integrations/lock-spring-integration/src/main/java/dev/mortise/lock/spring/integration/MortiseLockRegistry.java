@@ -7,7 +7,7 @@ import java.util.Objects;
 import org.springframework.integration.support.locks.LockRegistry;
 
 /**
- * A Spring Integration registry on any store of Mortise. For any thread. It caches nothing, and does not close the client.
+ * A Spring Integration registry on any store of Mortise. Thread-safe. It caches nothing, and does not close the client.
  *
  * <p>Its locks are {@link ThreadLock}s: reentrant, renewed while they are held, and with a fencing token. Instances that
  * use another registry are not excluded, so switch all of them together.
