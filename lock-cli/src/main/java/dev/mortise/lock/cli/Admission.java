@@ -50,7 +50,7 @@ final class Admission {
                 "is skipped: " + reason + ", or the lock is still held");
     }
 
-    /** Says why if it returns empty. */
+    /** Prints the reason if the lock is not acquired. */
     Optional<Lease> acquire(DistributedLock lock) throws InterruptedException, Failure {
         Optional<Lease> lease = attempt.acquire(lock);
         if (lease.isEmpty()) {

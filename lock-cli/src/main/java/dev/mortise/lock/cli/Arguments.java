@@ -12,9 +12,9 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * The arguments as bytes. The JVM decodes them by the locale and puts a question mark for what does not fit: in the
- * locale of a cron job all names of one length beyond ASCII would be one lock, and another lock than the same name has
- * in a terminal. Names are UTF-8 here, whatever the locale, and the command gets its arguments byte by byte.
+ * The command line's arguments as bytes. The JVM decodes arguments by the locale and replaces what it cannot decode, so
+ * under cron's ASCII locale different non-ASCII names would share one lock. This class decodes names as UTF-8 in every
+ * locale, and passes the command's arguments on unchanged.
  */
 final class Arguments {
     private static final byte[][] NONE = {};
@@ -59,7 +59,9 @@ final class Arguments {
         return true;
     }
 
-    /** The last arguments of this process; none if they are not those that {@code main} was given. */
+    /**
+     * Returns this process's trailing arguments as bytes, or none if they do not match those passed to {@code main}.
+     */
     private static byte[][] ofThisProcess(String[] decoded) {
         byte[] line;
         try {
@@ -96,7 +98,7 @@ final class Arguments {
         return index < decoded.length && decoded[index].equals("--");
     }
 
-    /** Where {@code --} first stands; -1 if nowhere. */
+    /** Returns the index of the first {@code --}, or -1. */
     int indexOfDashes() {
         for (int i = 0; i < decoded.length; i++) {
             if (isDashes(i)) {
@@ -116,14 +118,13 @@ final class Arguments {
                     .decode(ByteBuffer.wrap(raw[index]))
                     .toString();
         } catch (CharacterCodingException e) {
-            // Not shown: it can be the part of the line with a password.
+            // The message omits the argument, which may contain a password.
             throw new Failure(
                     Failure.USAGE,
                     "argument " + (index + 1) + " is not UTF-8; names, stores and options must be, in every locale");
         }
     }
 
-    /** The arguments between, as texts. */
     String[] texts(int from, int to) throws Failure {
         String[] texts = new String[to - from];
         for (int i = from; i < to; i++) {
@@ -132,7 +133,7 @@ final class Arguments {
         return texts;
     }
 
-    /** Whether one of the arguments from here on has bytes that the JVM may not pass on as they are. */
+    /** Returns whether an argument at or after {@code from} has non-ASCII bytes, which the JVM might alter. */
     boolean isBeyondAscii(int from) {
         for (int i = from; i < decoded.length; i++) {
             if (!isAscii(new String(bytes(i), StandardCharsets.ISO_8859_1))) {
@@ -142,7 +143,7 @@ final class Arguments {
         return false;
     }
 
-    /** The arguments from here on, as {@code command.sh} takes them. */
+    /** Returns the arguments at and after {@code from}, in the format that {@code command.sh} expects. */
     List<String> command(int from, boolean coded) {
         List<String> command = new ArrayList<>();
         for (int i = from; i < decoded.length; i++) {
@@ -155,7 +156,7 @@ final class Arguments {
         return raw.length == 0 ? decoded[index].getBytes(StandardCharsets.UTF_8) : raw[index];
     }
 
-    /** In ASCII, for the {@code %b} of printf. */
+    /** Escapes the bytes as ASCII for printf's {@code %b}. */
     static String code(byte[] bytes) {
         StringBuilder out = new StringBuilder(bytes.length + 16);
         for (byte b : bytes) {

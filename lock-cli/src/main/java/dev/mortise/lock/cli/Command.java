@@ -9,7 +9,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
-/** The command: a process that waits at the guardian's gate, and then all that it starts. */
+/**
+ * The user's command and its descendants. It starts only when the guardian opens the gate, a pipe that it blocks on.
+ */
 final class Command {
     private final Process leader;
     private final long born;
@@ -22,8 +24,8 @@ final class Command {
     }
 
     /**
-     * Says what the shell would say of a command that it cannot find, or cannot run. Asked under the lock, because the
-     * holder before may have made it.
+     * Fails as a shell would if the command is missing or not executable. Call it under the lock, because the previous
+     * holder may have created the file.
      */
     static void require(String name) throws Failure {
         if (name.indexOf('/') >= 0) {
@@ -64,18 +66,18 @@ final class Command {
     }
 
     /**
-     * Starts the process, which does not run the command before the gate is opened.
+     * Starts the process, which runs the command only after the guardian opens the gate.
      *
-     * @param arguments coded or not, as {@code command.sh} takes them
-     * @param variables put into its environment
-     * @param alone whether it stays in our session, where the terminal is; its own children are then not known
+     * @param arguments in the format that {@code command.sh} expects; escaped if {@code coded}
+     * @param variables added to the command's environment
+     * @param alone whether the command stays in this session, to use the terminal. Its descendants are then not tracked
      */
     static Command start(
             String gate, boolean coded, List<String> arguments, Map<String, String> variables, boolean alone)
             throws Failure {
         List<String> words = new ArrayList<>();
         if (!alone) {
-            // Ours is no leader of a group yet, so setsid need not fork, and its number is the session's.
+            // The child is not a group leader, so setsid does not fork, and the child's pid becomes the session id.
             words.add("setsid");
         }
         words.addAll(List.of("sh", "-c", Script.read("command.sh"), "mortise", gate, coded ? "coded" : "plain"));
@@ -100,12 +102,12 @@ final class Command {
         guardian.group(leader.pid(), born, alone);
     }
 
-    /** Waits for the end of the command itself: its exit code, 128 + n if signal n ended it. */
+    /** Waits for the command's own process. Returns its exit code, or 128 + n if signal n killed it. */
     int await() throws InterruptedException {
         return leader.waitFor();
     }
 
-    /** The living processes of the command, as far as they are known. */
+    /** Returns the ids of the command's known live processes. */
     List<Long> left() {
         if (alone) {
             return leader.isAlive() ? List.of(leader.pid()) : List.of();
@@ -117,7 +119,7 @@ final class Command {
         }
     }
 
-    /** Kills what is left, once; without the guardian, which may be gone. */
+    /** Sends KILL to the remaining processes. It does not use the guardian, which may have died. */
     void kill() {
         if (alone) {
             leader.destroyForcibly();
@@ -125,7 +127,7 @@ final class Command {
         }
         if (!left().isEmpty()) {
             killGroup();
-            // Those in groups of their own; and all, if there was no process to be had for the group.
+            // Covers processes in other groups, and all processes if killGroup could not fork.
             for (long pid : left()) {
                 Optional<ProcessHandle> handle = ProcessHandle.of(pid);
                 if (handle.isPresent()) {
@@ -135,7 +137,7 @@ final class Command {
         }
     }
 
-    /** In one step, so that no child gets away while the others are being killed. Java knows only single processes. */
+    /** Kills the group atomically, so that no process escapes by forking. Java can only kill single processes. */
     private void killGroup() {
         ProcessBuilder builder = new ProcessBuilder("sh", "-c", "kill -s KILL -- \"-$0\"", Long.toString(leader.pid()))
                 .redirectErrorStream(true)
@@ -146,7 +148,7 @@ final class Command {
                 kill.destroyForcibly();
             }
         } catch (IOException e) {
-            // No process left for us; one by one then.
+            // The fork failed, so the caller kills the processes one by one.
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

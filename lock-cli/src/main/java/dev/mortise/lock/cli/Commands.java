@@ -8,8 +8,8 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.PositionalParamSpec;
 
 /**
- * What the command line can say. Built by hand: to find annotations by reflection takes longer than all the rest of the
- * parsing. All values are texts here, because picocli's messages about other types show them, secrets too.
+ * The command line's grammar. It is built in code, because scanning annotations takes longer than the rest of the
+ * parsing. All values are strings, because picocli's conversion errors print the value, which may be a secret.
  */
 final class Commands {
     static final String VERBS = "run, status, list, break, mark, stores, tck, prune, init, replace or completion";
@@ -303,7 +303,7 @@ final class Commands {
                 .build();
     }
 
-    /** In our words, and without values: the one in the wrong place may be a password. */
+    /** Describes a parse error without quoting values, because a misplaced argument may be a password. */
     static String explain(CommandLine.ParameterException e) {
         String see = "; see mortise "
                 + (e.getCommandLine().getParent() == null

@@ -2,11 +2,11 @@ package dev.mortise.lock.cli;
 
 import org.jspecify.annotations.Nullable;
 
-/** An end that the user can do something about: one line for people, and the exit code for programs. */
+/** An error that the user can act on, with a one-line message and an exit code. */
 final class Failure extends Exception {
     private static final long serialVersionUID = 1;
 
-    // Those of sysexits.h, as other programs use them, so that they seldom collide with the command's own.
+    // Codes 64 to 75 follow sysexits.h, so they seldom collide with the command's own.
     static final int CONFLICT = 1;
     static final int USAGE = 64;
     static final int UNAVAILABLE = 69;

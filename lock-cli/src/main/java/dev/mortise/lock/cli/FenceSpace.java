@@ -19,8 +19,8 @@ import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Where the tables of {@link Fenced} are, in a database that others use: a schema of its own in PostgreSQL and H2, a database
- * of its own in MariaDB and MySQL, a file beside the one that is named in SQLite. Made before the run, and dropped after it.
+ * A temporary namespace for the tables of {@link Fenced}: a schema in PostgreSQL and H2, a database in MariaDB and
+ * MySQL, and a file beside the named one in SQLite. It is created before the run and dropped after it.
  */
 final class FenceSpace implements AutoCloseable {
     private enum Database {
@@ -51,7 +51,7 @@ final class FenceSpace implements AutoCloseable {
     private final Database database;
     private final String name;
 
-    /** As {@link #reference} has written it. */
+    /** Uses the properties that {@link #reference} wrote. */
     FenceSpace(Properties values) {
         this.values = values;
         database = Database.valueOf(values.getProperty("database"));
@@ -59,9 +59,9 @@ final class FenceSpace implements AutoCloseable {
     }
 
     /**
-     * Makes it.
+     * Creates the namespace and its tables.
      *
-     * @throws Failure if the URL is none for this, or if this user may not do that there
+     * @throws Failure if the URL is unsupported, or the user lacks the rights
      */
     static FenceSpace make(String url, String user, String password) throws Failure {
         Properties values = new Properties();
@@ -129,7 +129,7 @@ final class FenceSpace implements AutoCloseable {
         }
     }
 
-    /** The statement that makes the fence's table, as lock-jdbc ships it. */
+    /** Returns lock-jdbc's DDL statement for the fence table. */
     private String ddl() {
         String file = database.word() + ".sql";
         try (InputStream in = Objects.requireNonNull(JdbcFence.class.getResourceAsStream(file), file)) {
@@ -166,7 +166,7 @@ final class FenceSpace implements AutoCloseable {
         return Path.of(values.getProperty("url").substring("jdbc:sqlite:".length()) + "-" + name + suffix);
     }
 
-    /** A connection whose unqualified tables are those in here. */
+    /** Returns a connection that resolves unqualified table names in this namespace. */
     Connection connect() throws SQLException {
         Connection connection = open();
         try {
@@ -187,9 +187,9 @@ final class FenceSpace implements AutoCloseable {
     }
 
     /**
-     * How the kit's processes find it.
+     * Returns the reference with which the kit's processes open the resource.
      *
-     * @param file is written for this user alone: what a process is started with, others can read
+     * @param file a private file for the login, because other users can read a process's arguments
      */
     ProtectedResource.Reference reference(Path file) throws IOException {
         try (Writer out = Files.newBufferedWriter(file)) {
@@ -198,13 +198,12 @@ final class FenceSpace implements AutoCloseable {
         return new ProtectedResource.Reference(Fenced.class, file.toString());
     }
 
-    /** For people. */
     @Override
     public String toString() {
         return values.getProperty("url");
     }
 
-    /** Drops it, again and again for half a minute: the server may not know yet that a process was killed in a transaction. */
+    /** Drops the namespace. It retries for 30 s, because a killed client's transaction may still hold locks. */
     @Override
     public void close() throws Failure {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);

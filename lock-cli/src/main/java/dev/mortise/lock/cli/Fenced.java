@@ -16,15 +16,15 @@ import java.util.Properties;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the locks of {@code mortise tck --fence} protect: a number for each, in a table behind {@link JdbcFence}, as its users
- * do it. The kit's processes open it; not for users.
+ * The resource that {@code mortise tck --fence} protects: one number per lock, in a table behind {@link JdbcFence}. The
+ * class is public only so that the kit's processes can instantiate it.
  */
 public final class Fenced implements ProtectedResource {
     private final JdbcFence fence = new JdbcFence();
     private final FenceSpace space;
     private @Nullable Connection connection;
 
-    /** By what {@link FenceSpace} has written into this file, and nobody else can read. */
+    /** Reads the settings from the private file that {@link FenceSpace} wrote. */
     public Fenced(String file) throws IOException {
         Properties written = new Properties();
         try (Reader in = Files.newBufferedReader(Path.of(file))) {
@@ -68,7 +68,7 @@ public final class Fenced implements ProtectedResource {
         long run(Connection connection) throws SQLException;
     }
 
-    /** The check first, and then what is to be done, of which nothing is left if it fails. */
+    /** Runs the fence check and the work in one transaction. Returns empty if the token is stale. */
     private synchronized OptionalLong inTransaction(String name, long token, Work work) throws SQLException {
         Connection c = connection;
         try {
@@ -88,7 +88,7 @@ public final class Fenced implements ProtectedResource {
             c.commit();
             return result;
         } catch (SQLException e) {
-            // The next one begins with a new connection: what this one has done, nobody knows.
+            // The connection's state is unknown, so the next call opens a new one.
             connection = null;
             if (c != null) {
                 try {

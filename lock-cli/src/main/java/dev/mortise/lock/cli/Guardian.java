@@ -13,13 +13,13 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The process that ends the command before the lease can end, whatever becomes of this one. What is said to it and what
- * it says stands in {@code guardian.sh}.
+ * A helper process that stops the command before the lease can expire, even if this JVM is paused or killed.
+ * {@code guardian.sh} defines the protocol.
  *
- * <p>Sent to by any thread; asked ({@link #sweep}) by one.
+ * <p>Any thread may send messages, but only one may call {@link #sweep}.
  */
 final class Guardian implements AutoCloseable {
-    /** Said to by {@link #sweep} when there is no answer. */
+    /** Queued in place of a response when the guardian has exited. */
     private static final String DEAD = "dead";
 
     private final Process process;
@@ -35,17 +35,17 @@ final class Guardian implements AutoCloseable {
     }
 
     /**
-     * Starts one, and does not wait until it is ready.
+     * Starts a guardian without waiting until it is ready.
      *
-     * @param grace before the end, in hundredths of a second
-     * @param death run when it has ended without being told
+     * @param grace how long before the deadline the command gets TERM, in hundredths of a second
+     * @param death runs if the guardian exits before {@link #close}
      */
     static Guardian start(long grace, Runnable death) throws Failure {
         ProcessBuilder builder = new ProcessBuilder(
                 "setsid",
                 "sh",
                 "-c",
-                // Through the environment, because all users see the arguments, and nobody wants to.
+                // The script goes through the environment, to keep it out of process listings.
                 "eval \"$MORTISE_GUARDIAN\"",
                 "mortise-guardian",
                 "guardian",
@@ -82,7 +82,7 @@ final class Guardian implements AutoCloseable {
                 }
             }
         } catch (IOException | IllegalStateException e) {
-            // Closed, or full of what nobody asked for: as dead as if it had ended.
+            // The pipe closed, or unexpected output filled the queue. Either way the guardian is unusable.
         }
         answers.offer(DEAD);
     }
@@ -99,7 +99,7 @@ final class Guardian implements AutoCloseable {
         }
     }
 
-    /** Waits until it is ready; it needs a few milliseconds. */
+    /** Waits until the guardian is ready, which takes a few milliseconds. */
     void awaitReady() throws Failure, InterruptedException {
         List<String> said = new ArrayList<>();
         String line;
@@ -118,12 +118,12 @@ final class Guardian implements AutoCloseable {
                         + "; it needs coreutils and a writable folder for temporary files (TMPDIR)");
     }
 
-    /** The file in which the command is told that it may run. */
+    /** Returns the path of the gate: the pipe from which the command reads its permission to start. */
     String gate() {
         return "/proc/" + process.pid() + "/fd/3";
     }
 
-    /** The lease ends then, on the uptime clock. */
+    /** Sends the lease's deadline, on the uptime clock. */
     void end(long at) {
         say("end " + at);
     }
@@ -138,9 +138,9 @@ final class Guardian implements AutoCloseable {
     }
 
     /**
-     * Sends a signal, 0 for none, to all that is left of the command.
+     * Sends a signal to the command's remaining processes. Signal 0 only lists them.
      *
-     * @return the numbers of those that live; null if there is no answer
+     * @return the ids of the live processes, or null if the guardian does not respond
      */
     @Nullable
     String sweep(String signal) throws InterruptedException {
@@ -148,7 +148,7 @@ final class Guardian implements AutoCloseable {
         say("sweep " + signal);
         String answer = process.isAlive() ? answers.poll(5, TimeUnit.SECONDS) : null;
         if (answer == null) {
-            // Stopped, say; it must not answer later.
+            // The guardian may be stopped. Kill it, so that it cannot respond late.
             process.destroyForcibly();
         }
         return answer != null && answer.startsWith("left") ? answer.substring(4).strip() : null;
@@ -156,15 +156,18 @@ final class Guardian implements AutoCloseable {
 
     private synchronized void say(String line) {
         try {
-            // In one write: a line that is cut off when this process is killed would be another line.
+            // A single write prevents a truncated message if this process is killed.
             in.write((line + "\n").getBytes(StandardCharsets.US_ASCII));
             in.flush();
         } catch (IOException e) {
-            // It is gone, and watch() says so.
+            // The guardian has exited, which watch() reports.
         }
     }
 
-    /** Whether it has ended the command, because the end was near. All that it said is known only after {@link #close}. */
+    /**
+     * Returns whether the guardian stopped the command because of the deadline. The result is final after
+     * {@link #close}.
+     */
     boolean hasEnded() {
         return ended;
     }
@@ -173,7 +176,7 @@ final class Guardian implements AutoCloseable {
         return process.isAlive();
     }
 
-    /** Ends it; the command is not guarded any more. */
+    /** Stops the guardian, which leaves the command unguarded. */
     @Override
     public void close() {
         over = true;
@@ -184,7 +187,7 @@ final class Guardian implements AutoCloseable {
                 if (!process.waitFor(5, TimeUnit.SECONDS)) {
                     process.destroyForcibly();
                 }
-                // Bounded, since its watch lives on for a while if it was killed, with the pipe.
+                // The wait is bounded, because a killed guardian's watchdog keeps the pipe open for a while.
                 reader.join(1000);
             } catch (InterruptedException e) {
                 interrupted = true;
@@ -192,7 +195,7 @@ final class Guardian implements AutoCloseable {
             }
             in.close();
         } catch (IOException e) {
-            // Nothing is left to be said.
+            // There is nothing more to send.
         }
         if (interrupted) {
             Thread.currentThread().interrupt();

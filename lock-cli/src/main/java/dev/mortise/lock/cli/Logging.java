@@ -9,11 +9,11 @@ import java.util.logging.LogManager;
 import java.util.logging.Logger;
 
 /**
- * What stores log, on standard error as the rest: one line each, and only what somebody has to know. Left alone, the JVM prints
- * two, and also what a library says to itself.
+ * Configures logging to print one line per warning on standard error. The JVM's default prints two lines per record,
+ * and includes the libraries' INFO messages.
  *
- * <p>Public for the JVM, which makes one when something is logged for the first time; so a run without a word does not pay for
- * it.
+ * <p>The class is public because the JVM instantiates it when logging is first used. A run that logs nothing avoids
+ * that cost.
  */
 public final class Logging {
     private static final String CONFIGURATION = """
@@ -25,13 +25,13 @@ public final class Logging {
             java.util.logging.SimpleFormatter.format=mortise: warning: %5$s%n
             """;
 
-    /** For the JVM. */
+    /** Called by the JVM's {@link LogManager}. */
     public Logging() throws IOException {
         LogManager.getLogManager()
                 .readConfiguration(new ByteArrayInputStream(CONFIGURATION.getBytes(StandardCharsets.ISO_8859_1)));
     }
 
-    /** Unless whoever starts this JVM has said otherwise. */
+    /** Selects this configuration, unless the user has configured logging. */
     static void install() {
         if (System.getProperty("java.util.logging.config.file") == null) {
             System.getProperties().putIfAbsent("java.util.logging.config.class", Logging.class.getName());

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What {@code /proc} tells of the machine and its processes. */
+/** Reads the uptime and process states from {@code /proc}. */
 final class Machine {
     private Machine() {}
 
@@ -23,7 +23,7 @@ final class Machine {
         return Long.parseLong(text, 0, dot, 10) * 100 + Long.parseLong(text, dot + 1, end, 10);
     }
 
-    /** One process as its {@code stat} file has it. Immutable. */
+    /** An immutable snapshot of a process's {@code stat} file. */
     static final class Stat {
         final long session;
         final long born;
@@ -34,28 +34,28 @@ final class Machine {
             String[] fields = line.substring(line.lastIndexOf(')') + 2).split(" ", -1);
             session = Long.parseLong(fields[3]);
             born = Long.parseLong(fields[19]);
-            // Where a zombie has other threads, only its main thread has ended.
+            // A zombie with other threads is alive, because only its main thread has exited.
             char state = fields[0].charAt(0);
             alive = (state != 'Z' && state != 'X' && state != 'x') || Long.parseLong(fields[17]) > 1;
         }
     }
 
-    /** This process; null if there is none. */
+    /** Returns null if the process does not exist. */
     static @Nullable Stat stat(long pid) {
         try {
             String line = read("/proc/" + pid + "/stat");
             return line.isEmpty() ? null : new Stat(line);
         } catch (IOException e) {
-            // Never there, or ended while being read.
+            // The process never existed, or it exited during the read.
             return null;
         }
     }
 
-    /** The living processes of the session whose leader has, or had, this number and was born then. */
+    /** Returns the live processes of the session whose leader has, or had, this pid and start time. */
     static List<Long> session(long leader, long born) throws IOException {
         Stat first = stat(leader);
         if (first != null && first.born != born) {
-            // The number is a stranger's: it is given away only when nobody of the session is left.
+            // The pid was reused, which the kernel allows only after the session is empty.
             return List.of();
         }
         String[] names = new File("/proc").list();
@@ -67,7 +67,7 @@ final class Machine {
             if (name.charAt(0) >= '0' && name.charAt(0) <= '9') {
                 long pid = Long.parseLong(name);
                 Stat stat = stat(pid);
-                // A leader that is still on its way to its session counts, too.
+                // The leader counts even before it has called setsid.
                 if (stat != null && stat.alive && (stat.session == leader || pid == leader)) {
                     found.add(pid);
                 }
@@ -78,7 +78,7 @@ final class Machine {
 
     private static String read(String file) throws IOException {
         try (FileInputStream in = new FileInputStream(file)) {
-            // In one read, so that the numbers belong together.
+            // A single read gives a consistent snapshot.
             byte[] bytes = new byte[4096];
             int length = in.read(bytes);
             return length <= 0 ? "" : new String(bytes, 0, length, StandardCharsets.ISO_8859_1);

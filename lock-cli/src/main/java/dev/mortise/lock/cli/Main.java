@@ -16,12 +16,12 @@ import picocli.CommandLine;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ParseResult;
 
-/** The program {@code mortise}. */
+/** The entry point of {@code mortise}. */
 final class Main {
 
     private Main() {}
 
-    /** Package-private as all of this package: the launcher does not mind. */
+    /** The Java launcher accepts a package-private main class. */
     public static void main(String[] args) {
         Logging.install();
         System.exit(run(Arguments.of(args)));
@@ -50,7 +50,7 @@ final class Main {
     }
 
     private int dispatch(Arguments arguments) throws Failure {
-        // What follows is not ours to read; picocli would.
+        // Arguments after -- belong to the command, so picocli must not see them.
         int dashes = arguments.indexOfDashes();
         int end = dashes < 0 ? arguments.count() : dashes;
         CommandSpec spec = Commands.mortise();
@@ -67,7 +67,7 @@ final class Main {
                         sub.commandSpec().commandLine(), sub.unmatched());
             }
         } catch (CommandLine.ParameterException e) {
-            // Without the cause, which quotes the arguments.
+            // The cause is omitted, because it quotes the arguments.
             throw new Failure(Failure.USAGE, Commands.explain(e));
         }
         if (parsed.isUsageHelpRequested()
@@ -147,7 +147,7 @@ final class Main {
                 .anyMatch(option -> option.name().equals("password"));
     }
 
-    /** As Maven has written it into the jar. */
+    /** Returns the version that Maven wrote into the jar. */
     private static String version() {
         Properties properties = new Properties();
         try (InputStream in = Main.class.getResourceAsStream("/META-INF/maven/dev.mortise/lock-cli/pom.properties")) {
@@ -155,7 +155,7 @@ final class Main {
                 properties.load(in);
             }
         } catch (IOException e) {
-            // As if it were not there.
+            // The default below applies.
         }
         return properties.getProperty("version", "(not from a jar)");
     }

@@ -52,7 +52,7 @@ final class OperatorCommands {
         }
     }
 
-    /** The name or prefix. One that starts with a dash follows {@code --}. */
+    /** Returns the name or prefix. A name that starts with a dash must follow {@code --}. */
     private static String name(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
         String verb = parsed.commandSpec().name();
         String name = parsed.matchedPositionalValue(0, null);
@@ -162,7 +162,7 @@ final class OperatorCommands {
         if (holder != null) {
             json.addProperty("owner", holder.owner());
             json.addProperty("label", holder.label());
-            // A string, because many JSON readers round numbers above 2^53.
+            // The token is a string, because many JSON readers round numbers above 2^53.
             json.addProperty("token", Long.toString(holder.token()));
             json.addProperty("remainingMillis", holder.rest().toMillis());
         }

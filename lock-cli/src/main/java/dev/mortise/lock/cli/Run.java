@@ -19,8 +19,9 @@ import sun.misc.SignalHandler;
 /**
  * Runs one command while holding a lock.
  *
- * <p>The order is what makes it safe: guardian, lock, command at the gate, watch, gate open; and at the end the
- * command's last process, guardian, lock. The lock is never given back while a process of the command is known to live.
+ * <p>Safety depends on the order. It starts the guardian, acquires the lock, starts the command at the closed gate, and
+ * has the guardian start its watchdog and open the gate. At the end it waits for the command's last process, stops the
+ * guardian, and only then releases the lock.
  */
 final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable {
     static final Duration SHORTEST_LEASE = Duration.ofSeconds(2);
@@ -46,9 +47,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     private int signal;
     private boolean started;
 
-    /**
-     * @param arguments of which those from {@code command} on are the command
-     */
+    /** Prepares a run of the arguments at and after index {@code command}. */
     Run(
             Store store,
             String name,
@@ -79,10 +78,10 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         }
         for (String forwarded : FORWARDED) {
             try {
-                // One that was ignored when we were started (nohup) stays ignored; the JVM sees to that.
+                // The JVM keeps ignoring a signal that was ignored at startup, as under nohup.
                 Signal.handle(new Signal(forwarded), this);
             } catch (IllegalArgumentException e) {
-                // The JVM was told to leave signals alone (-Xrs): it dies of them, and the guardian ends the command.
+                // With -Xrs the JVM handles no signals. A signal then kills it, and the guardian stops the command.
             }
         }
         try (Guardian started = Guardian.start(grace() / 10, this)) {
@@ -91,7 +90,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         } catch (InterruptedException e) {
             return interrupted();
         } catch (RuntimeException e) {
-            // A store that is interrupted says so in its own way.
+            // A store may report an interrupt as its own exception.
             if (signalled() != 0) {
                 return interrupted();
             }
@@ -99,7 +98,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         }
     }
 
-    /** Between TERM and the end, in milliseconds. */
+    /** Returns the time from TERM to the deadline, in milliseconds. */
     private long grace() {
         return Math.min(2000, lease.toMillis() / 5);
     }
@@ -115,7 +114,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
 
     private synchronized void throwIfSignalled() throws InterruptedException {
         if (signal != 0) {
-            // The flag would be in the way of a release.
+            // Clear the interrupt flag, which would make the release fail.
             Thread.interrupted();
             throw new InterruptedException();
         }
@@ -179,7 +178,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             started = true;
         }
         if (lost || guardianDied) {
-            // Before there was a command to be killed.
+            // The loss or the guardian's death came before there was a command to kill.
             running.kill();
         }
         int code;
@@ -190,7 +189,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         } finally {
             endLeftovers(guardian, running);
         }
-        // Now all is known that it has to say.
+        // After close, all of the guardian's messages have been read.
         guardian.close();
         if (lost || guardian.hasEnded()) {
             Text.complain("the lock " + Text.quoted(name)
@@ -210,12 +209,12 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             try {
                 return running.await();
             } catch (InterruptedException e) {
-                // The signal that it came from is passed on to the command; we wait for its end.
+                // The signal is forwarded to the command, so keep waiting for its exit.
             }
         }
     }
 
-    /** Until no process of the command is left: TERM, and after the grace KILL. The lock is held and renewed meanwhile. */
+    /** Sends TERM, then KILL after the grace period, until the command has no process left. The lock stays held. */
     private void endLeftovers(Guardian guardian, Command running) throws InterruptedException {
         if (foreground) {
             return;
@@ -256,19 +255,19 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         return text.toString();
     }
 
-    /** The uptime is read first: what happens in between makes the end come out too early, not too late. */
+    /** Reads the uptime first, so that a pause between the two reads makes the deadline earlier, not later. */
     private static void sendEnd(Guardian guardian, Lease lease) {
         long now;
         try {
             now = Machine.uptime();
         } catch (IOException e) {
-            // Without a new end the guardian goes by the last one.
+            // The guardian keeps the previous deadline.
             return;
         }
         guardian.end(now + lease.remaining().toMillis() / 10);
     }
 
-    /** A renewal moves the end. */
+    /** Sends the new deadline after each renewal. */
     @Override
     public void onEvent(LockEvent event) {
         Lease lease = held;
@@ -278,15 +277,15 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         }
     }
 
-    /** The lock is lost: nobody may wait for anything now. */
+    /** Kills the command at once, because the lock is lost. */
     @Override
     public void accept(Loss loss) {
         lost = true;
-        // The client's thread has other things to do than to start processes.
+        // Killing forks a process, which must not block the client's thread.
         new Thread(this::killNow, "mortise-loss").start();
     }
 
-    /** The guardian is dead: nobody would end the command if this process were stopped now. */
+    /** Kills the command when the guardian has died, because nothing would stop it if this JVM paused. */
     @Override
     public void run() {
         guardianDied = true;
@@ -307,7 +306,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     public synchronized void handle(Signal caught) {
         Guardian guardian = this.guardian;
         if (started && guardian != null) {
-            // In the foreground the terminal has sent its INT to the command, too.
+            // In the foreground, the terminal has already sent INT to the command.
             if (!foreground || !caught.getName().equals("INT")) {
                 guardian.signal(caught.getName());
             }

@@ -103,7 +103,7 @@ final class RunOptions {
         return slot;
     }
 
-    /** Null for no limit. */
+    /** Returns null for no limit. */
     private static @Nullable Duration patience(ParseResult parsed) throws Failure {
         String wait = parsed.matchedOptionValue("--wait", null);
         Duration patience = wait == null
@@ -128,7 +128,7 @@ final class RunOptions {
                 return code;
             }
         } catch (NumberFormatException e) {
-            // Said below.
+            // Reported below.
         }
         throw new Failure(Failure.USAGE, "--conflict-exit-code must be a number from 0 to 255");
     }

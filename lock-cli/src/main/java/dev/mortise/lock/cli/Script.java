@@ -6,11 +6,11 @@ import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 
-/** The shell scripts beside this class. */
+/** Loads the shell scripts in this package. */
 final class Script {
     private Script() {}
 
-    /** The text without the lines that are only for readers: it is seen in lists of processes. */
+    /** Returns the script without comments and indentation, to keep process listings short. */
     static String read(String name) {
         InputStream in = Script.class.getResourceAsStream(name);
         if (in == null) {

@@ -17,7 +17,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
-/** The store that the user means, and how it is opened. */
+/** The store that the user selected, with its options. */
 final class Store {
     private static final String VARIABLE = "MORTISE_STORE";
 
@@ -27,7 +27,7 @@ final class Store {
     final String uri;
     final Map<String, String> options;
 
-    /** Without secrets, for messages. */
+    /** The URI without secrets, for messages. */
     final String shown;
 
     /** Whether the user named no store. */
@@ -45,7 +45,7 @@ final class Store {
         shown = parsed.toString();
     }
 
-    /** From the command line, else from {@code MORTISE_STORE}, else the user's own file. */
+    /** Uses the given URI, or else {@code MORTISE_STORE}, or else the user's default file. */
     static Store of(@Nullable String given, ParseResult arguments) throws Failure {
         Map<String, String> options = options(arguments);
         String named = given == null ? fromEnvironment() : given;
@@ -69,7 +69,7 @@ final class Store {
         return new Store(uri.text(), options, inherited, named == null);
     }
 
-    /** Null if the variable is unset or blank. */
+    /** Returns {@code MORTISE_STORE}, or null if it is unset or blank. */
     static @Nullable String fromEnvironment() throws Failure {
         String uri = Environment.variable(VARIABLE);
         return uri == null || UriText.strip(uri).isEmpty() ? null : uri;
@@ -89,7 +89,7 @@ final class Store {
             String[] parts = pair.split("=", 2);
             String name = UriText.strip(parts[0]);
             if (parts.length < 2 || name.isEmpty()) {
-                // Not shown: it may be the second half of a password.
+                // The message omits the text, which may be the second half of a password.
                 throw new Failure(Failure.USAGE, "an option has no NAME or no =; expected -o NAME=VALUE");
             }
             if (!UriText.isSecret(name) && parts[1].matches("(?is).*[;&, ]password=.*")) {
@@ -123,7 +123,9 @@ final class Store {
         return new Store(uri, login, file == null ? inherited : inherited.with("password-file", file), isDefault);
     }
 
-    /** For {@code tck}, {@code init} and {@code replace}, which must accept the URI that a deployment's clients use. */
+    /**
+     * Drops options that only clients use, so that {@code tck}, {@code init} and {@code replace} accept a client's URI.
+     */
     Store withoutClientOptions() {
         UriText text = UriText.of(uri);
         List<String> unused = Stream.of("lease", "label", "outage-limit", "token-epoch")

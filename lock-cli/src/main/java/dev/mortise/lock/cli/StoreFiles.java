@@ -18,11 +18,11 @@ final class StoreFiles {
 
     private StoreFiles() {}
 
-    /** In the folder of the XDG base directory specification for what should be kept between runs. */
+    /** Returns the default store's file in the XDG state directory, which it creates if necessary. */
     static Path defaultFile() throws Failure {
         String state = Environment.variable("XDG_STATE_HOME");
         Path folder;
-        // The specification: a relative path is to be ignored.
+        // The XDG specification says to ignore a relative path.
         if (state != null && state.startsWith("/")) {
             folder = Path.of(state, "mortise");
         } else {
@@ -61,7 +61,7 @@ final class StoreFiles {
         return folder.resolve("locks.db");
     }
 
-    /** The same store and option files, for a process in another working directory. */
+    /** Makes the URI's file paths absolute, for a process in another working directory. */
     static UriText absolute(UriText uri) {
         UriText result = uri;
         for (Pattern pattern : List.of(SQLITE, RELATIVE_H2)) {

@@ -16,14 +16,14 @@ import picocli.CommandLine.ParseResult;
 import sun.misc.Signal;
 import sun.misc.SignalHandler;
 
-/** The kit on the store: how far it is on standard error, what it found on standard output and in the report. */
+/** {@code mortise tck}: prints progress on standard error and results on standard output, and writes the report. */
 final class Tck implements SignalHandler {
     private static final int BROKEN = 1;
 
     private final Store store;
     private final TckRun run;
     private final Path folder;
-    /** The JDBC URL of the database that protects, if one does. */
+    /** The JDBC URL given with {@code --fence}, or null. */
     private final @Nullable String fence;
 
     private final long began = System.nanoTime();
@@ -73,7 +73,7 @@ final class Tck implements SignalHandler {
                 return number;
             }
         } catch (NumberFormatException e) {
-            // Said below.
+            // Reported below.
         }
         throw new Failure(
                 Failure.USAGE,
@@ -96,7 +96,7 @@ final class Tck implements SignalHandler {
             try {
                 Signal.handle(new Signal(name), this);
             } catch (IllegalArgumentException e) {
-                // The JVM was told to leave signals alone (-Xrs), and dies of them: the leases then end by themselves.
+                // With -Xrs the JVM handles no signals. A signal then kills it, and the leases expire.
             }
         }
         TckRun.Result result;
@@ -112,7 +112,7 @@ final class Tck implements SignalHandler {
                             + "; choose another directory with --report",
                     e);
         } catch (LockStoreException e) {
-            // One that is interrupted says so in its own way.
+            // A store may report an interrupt as its own exception.
             if (signalled() != 0) {
                 return interrupted();
             }
@@ -172,7 +172,7 @@ final class Tck implements SignalHandler {
         return signal;
     }
 
-    /** The first ends the run, which then releases what it has locked; at a second nobody waits for that. */
+    /** The first signal interrupts the run, which releases its locks. A second signal halts the JVM. */
     @Override
     public synchronized void handle(Signal caught) {
         if (signal != 0) {

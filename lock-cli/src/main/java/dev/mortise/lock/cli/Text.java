@@ -3,7 +3,7 @@ package dev.mortise.lock.cli;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 
-/** What is printed: one line each, in which nothing steers a terminal. */
+/** Prints messages as single lines without terminal control characters. */
 final class Text {
     private static final boolean ASCII_ONLY = !Charset.defaultCharset().equals(StandardCharsets.UTF_8);
 
@@ -17,7 +17,7 @@ final class Text {
         Logging.silence();
     }
 
-    /** A message that {@code --quiet} suppresses. */
+    /** Prints a message, unless {@code --quiet} is set. */
     static void notice(String message) {
         if (!quiet) {
             complain(message);
@@ -28,7 +28,7 @@ final class Text {
         System.err.println("mortise: " + visible(message));
     }
 
-    /** The text with everything escaped that is not a character one sees, or that this locale cannot print. */
+    /** Escapes invisible characters, and those that the locale cannot print. */
     static String visible(String text) {
         StringBuilder out = new StringBuilder(text.length());
         for (int i = 0; i < text.length(); ) {
@@ -37,7 +37,7 @@ final class Text {
             if ((c >= 0x20 && c < 0x7f) || (c > 0x7f && !ASCII_ONLY && isSeen(c))) {
                 out.appendCodePoint(c);
             } else if (c == '\n' && i < text.length() && text.charAt(i) != '\n') {
-                // Messages of drivers have several lines.
+                // A driver's message may span several lines.
                 out.append(' ');
             } else {
                 out.append(String.format(c > 0xffff ? "\\U%08x" : "\\u%04x", c));
@@ -48,7 +48,7 @@ final class Text {
 
     private static boolean isSeen(int c) {
         return switch (Character.getType(c)) {
-            // FORMAT turns the direction of the text around it, among others.
+            // FORMAT includes the characters that reverse the direction of text.
             case Character.CONTROL,
                     Character.FORMAT,
                     Character.SURROGATE,
@@ -60,7 +60,7 @@ final class Text {
         };
     }
 
-    /** A name or path of the user, set off from the sentence around it. */
+    /** Quotes and escapes a name or path from the user. */
     static String quoted(String text) {
         return "'" + visible(text) + "'";
     }

@@ -1,4 +1,4 @@
-/** The command line of Mortise. Nothing in here is for other programs; {@code docs/command-line.md} is its manual. */
+/** The command line, which {@code docs/command-line.md} describes. This package is not an API. */
 @NullMarked
 package dev.mortise.lock.cli;
 

@@ -1,16 +1,16 @@
-# Waits at the gate, then becomes the command:  sh … mortise GATE plain|coded COMMAND…
-# The gate says `go` when the guardian keeps watch. If it says nothing more, the guardian is gone, and nothing is run.
+# Waits at the gate, then execs the command:  sh … mortise GATE plain|coded COMMAND…
+# The gate is a pipe on which the watchdog sends `go`. End of file means that the guardian has died, and nothing runs.
 
-# First for both directions, which does not wait for a writer; a guardian killed before this would have left us there.
+# Open the pipe read-write first: a read-only open would block forever if the guardian had already died.
 { exec 3<>"$1" 4<"$1" 3>&-; } 2>/dev/null
-# No variable of the command's environment has this name.
+# The prefix avoids overwriting a variable of the command's environment.
 read -r mortise_gate <&4 && [ "$mortise_gate" = go ] || exit 70
 exec 4<&-
 unset mortise_gate
 mortise_how=$2
 shift 2
 if [ "$mortise_how" = coded ]; then
-  # With bytes that the JVM cannot pass on in this locale. The dot keeps newlines at the end, which $( ) drops.
+  # Decode bytes that the JVM cannot pass in this locale. The dot protects trailing newlines, which $( ) drops.
   for mortise_one in "$@"; do
     case $mortise_one in
       *\\*)

@@ -1,23 +1,23 @@
-# The guardian of one command: ends it before the lease of its lock can end, whatever becomes of mortise.
+# Stops one command before its lock's lease can expire, even if mortise is paused or killed.
 #
-# mortise runs it in a session of its own, where no terminal reaches it:  setsid sh … guardian GRACE
-# It says on stdout:   ready           the gate is there, at /proc/<pid of the guardian>/fd/3
-#                      left PID …      the answer to `sweep`: the command's processes that are alive
-#                      ended           the end was near, and the command is ended (or not started any more)
-# It hears on stdin:   end N           the lease ends at N; each confirmed renewal sends a larger one
-#                      group PID BORN all|alone   the command, waiting at the gate: guard it and let it in. `all` is its
-#                                      whole session, `alone` only the process itself (--foreground)
-#                      signal NAME     pass this signal to the command's group
-#                      sweep NAME      send this signal (0: none) to all that is left of the command
-#                      done            all is over
-#                      end of file     mortise is gone: end the command at once
-# Times are hundredths of a second on the machine's uptime clock, which all processes read alike; seconds left would
-# grow old in the pipe. BORN tells the command from a stranger that got its number later.
+# mortise runs it in its own session, out of the terminal's reach:  setsid sh … guardian GRACE
+# Output:  ready           the gate, a pipe that the command waits on, is at /proc/<guardian's pid>/fd/3
+#          left PID …      the response to `sweep`: the command's live processes
+#          ended           the deadline was near, so the command was stopped or not started
+# Input:   end N           the lease's deadline; each confirmed renewal sends a later one
+#          group PID BORN all|alone   guard this command and open the gate. `all` covers its whole session, and
+#                          `alone` only its own process (--foreground)
+#          signal NAME     forward this signal to the command's group
+#          sweep NAME      send this signal (0 for none) to the command's remaining processes
+#          done            exit without stopping the command
+#          end of file     mortise has died, so stop the command at once
+# Times are absolute, in hundredths of a second on the uptime clock, so a message that waits in the pipe stays correct.
+# BORN is the command's start time, which tells it from a process that has reused its pid.
 
 LC_ALL=C
 PATH=$PATH:/usr/bin:/bin
 export LC_ALL PATH
-# What is meant for mortise or the command must not end their guardian; PIPE comes when mortise is gone.
+# Signals meant for mortise or the command must not stop the guardian. PIPE arrives when mortise has died.
 trap '' INT TERM HUP QUIT TSTP PIPE
 
 now() {
@@ -29,12 +29,12 @@ now() {
 pause() {
   [ "$1" -gt 0 ] || return 0
   set -- $(($1 / 100)).$(($1 % 100 / 10))$(($1 % 10))
-  # bash can wait without starting a process, and must: see terminate.
+  # bash must wait without forking, because it retries a failed fork for 15 s.
   if [ -n "${BASH_VERSION-}" ]; then read -r -t "$1" never <&5; else sleep "$1"; fi
 }
 
-# look PID: when it was started, empty if there is no such process, and whether it is alive. A zombie is not, unless it
-# has other threads: then only its main thread has ended. The name, second in the line, may hold spaces and parentheses.
+# look PID: sets `born` to the start time (empty if there is no such process) and `alive` to yes or no. A zombie is
+# alive only if it has other threads. The process name, the second field, may contain spaces and parentheses.
 look() {
   stat=
   { read -r stat <"/proc/$1/stat"; } 2>/dev/null
@@ -43,20 +43,20 @@ look() {
   case ${1-X} in [ZXx]) [ "${18-0}" -gt 1 ] || alive=no ;; esac
 }
 
-# strike SIGNAL: to the command's group in one step and without starting a process, because this must work when no
-# process can be started. While one process of the group or session is left, nobody else gets its number.
+# strike SIGNAL: signals the command's group atomically. It does not fork, so it works at the process limit. The kernel
+# does not reuse the leader's pid while the group or session has a member.
 strike() {
   look "$leader"
   [ "${born:-$since}" = "$since" ] || return 0
   if [ "$reach" = all ] && kill -s "$1" -- "-$leader"; then
     return
   fi
-  # Alone; or so young that it is still on its way to a session of its own.
+  # The command runs `alone`, or has not called setsid yet.
   [ -z "$born" ] || kill -s "$1" "$leader"
 }
 
-# members [SED OPTION …]: the command's processes that are alive; `?` if that cannot be told. The same rule for zombies
-# (the 14th number after the session counts the threads). cat, because sed stops at a process that ends while it reads.
+# members [SED OPTION …]: sets `left` to the command's live processes, or `?` if the scan fails. For zombies, the 14th
+# field after the session is the thread count. cat reads the files, because sed stops if a process exits meanwhile.
 members() {
   left=
   look "$leader"
@@ -80,25 +80,25 @@ members() {
   esac
 }
 
-# spread SIGNAL: to those that a shell with job control has put into groups of their own.
+# spread SIGNAL: signals the processes that a shell with job control has put into other groups.
 spread() {
   [ "$reach" = all ] || return 0
   members -e "/^[0-9]* (.*) [^ ] [0-9]* $leader $leader [-0-9 ]*$/d"
   for one in $left; do kill -s "$1" "$one"; done
 }
 
-# CONT, because a stopped process hears TERM only when it goes on.
+# Sends TERM and then CONT, because a stopped process handles TERM only after it resumes.
 terminate() {
   strike TERM
   strike CONT
-  # Where no process can be started, dash gives up (and kills, see EXIT); bash tries for 15 s, and KILL would be late.
-  # Aside, because to look at all processes of a busy machine can take longer than the grace. Not with the gate open.
+  # If a fork fails, dash exits and its EXIT trap kills; bash would retry for 15 s and send KILL late, so it skips this.
+  # The scan can outlast the grace period on a busy machine, so it runs in the background, with the gate's pipe closed.
   if [ -z "${BASH_VERSION-}" ]; then
     { spread TERM; spread CONT; } 3>&- &
   fi
 }
 
-# Until none is left; but a process of another user (sudo) cannot be killed from here, ever.
+# Kills until no process is left. It gives up 5 s after the deadline, because another user's process cannot be killed.
 kill_all() {
   while strike KILL; spread KILL; members; [ -n "$left" ]; do
     now
@@ -107,19 +107,19 @@ kill_all() {
   done
 }
 
-# Watches the clock: in a process of its own, since a shell cannot wait for a line and for a time at once, and in a
-# session of its own, to be stopped as a whole. If its parent is killed, it goes on with the last end it knows.
+# The watchdog. It is a separate process, because a shell cannot wait for input and a timer at once, and has its own
+# session, so that one kill stops it whole. If the guardian is killed, it keeps the last deadline that it received.
 watch() {
   leader=$1 since=$2 reach=$3 grace=$4 end=$5
-  # Also when the shell gives up because it can start no process.
+  # The trap also runs when the shell exits because a fork failed.
   trap 'echo ended; strike KILL' EXIT
   now
-  # Here and not in the guardian: nothing runs before its watch does.
+  # The watchdog opens the gate itself, so that the command never runs unwatched.
   [ "$now" -ge $((end - grace)) ] || echo go >&3
-  # If the guardian is killed, those at the gate must see an end of file.
+  # If the guardian is killed, a command at the gate must see end of file.
   exec 3>&-
   while
-    # All ends that are in the queue; our own mark is behind them, so that this does not wait for more.
+    # Read all queued deadlines. The sentinel line follows them, so the read never blocks.
     echo mark >&4
     while read -r line <&4 && [ "$line" != mark ]; do end=$line; done
     now
@@ -129,15 +129,15 @@ watch() {
   done
   echo ended
   terminate
-  # Not cut short if all are gone: to look costs time, and a busy machine has none.
+  # Sleep without checking for survivors, because a scan on a busy machine could delay KILL.
   now
   pause $((end - grace / 3 - now))
   kill_all
   trap - EXIT
 }
 
-# Three pipes on 3, 4 and 5, open for both directions, so that nobody who opens or writes them waits. Here-documents
-# are pipes without a name, and without a file that a kill could leave behind; bash before 5.1 keeps them in files.
+# Opens pipes 3, 4 and 5 read-write, so that opening or writing them never blocks. Here-documents give anonymous pipes,
+# which leave no file after a kill. Bash before 5.1 stores here-documents in files, so it needs named pipes.
 pipes() {
   exec 3<<A 4<<B 5<<C
 x
@@ -170,7 +170,7 @@ guardian() {
         end=$one
         [ -z "$leader" ] || echo "$end" >&4
         if [ -n "$watch" ]; then
-          # Without it nobody looks at the clock. When this process ends, mortise ends the command.
+          # Without the watchdog nothing checks the deadline, so exit. mortise then stops the command.
           look "$watch"
           [ "$born" = "$hatched" ] && [ "$alive" = yes ] || exit 1
         fi
@@ -207,7 +207,7 @@ guardian() {
   if [ -n "$watch" ]; then
     look "$watch"
     if [ "$born" = "$hatched" ]; then
-      # First the shell, so that it starts no other sleep, then its sleep, if one is left; both ignore everything else.
+      # Kill the shell first, so that it starts no new sleep, and then its group. Both ignore other signals.
       kill -s KILL "$watch" 2>/dev/null || :
       kill -s KILL -- "-$watch" 2>/dev/null || :
     fi

@@ -26,14 +26,14 @@ import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Every store works on the command line's class path, beside all others and their libraries, at the same time. */
+/** All stores work at the same time on the command line's class path, so their libraries do not conflict. */
 class AllStoresTest {
     @TempDir
     private Path folder;
 
     private final List<AutoCloseable> running = new ArrayList<>();
 
-    /** Starts the server of a store, and says where it is. A new store adds its line to {@link #uris}. */
+    /** Registers a server for cleanup and returns its address. Add a new store to {@link #uris}. */
     private <T extends AutoCloseable> String start(T server, Function<T, String> where) {
         running.add(server);
         return where.apply(server);
@@ -60,7 +60,7 @@ class AllStoresTest {
         try {
             for (String uri : uris()) {
                 if (uri.startsWith("redlock")) {
-                    RedlockLocks.initialise(uri, Map.of()); // Or new servers do not vote yet.
+                    RedlockLocks.initialise(uri, Map.of()); // Without this, new servers do not vote yet.
                 }
                 LockClient client = LockClient.connect(
                         uri, uri.matches("jdbc:(postgresql|mariadb):.*") ? Map.of("user", "test") : Map.of());

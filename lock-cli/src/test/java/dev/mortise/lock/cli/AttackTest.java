@@ -23,8 +23,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Mortise and its guardian are killed and stopped at random instants of their lives, for a while: no command outlives
- * its lock, never two run at a time, and nothing is left after the lease.
+ * Kills and stops mortise and its guardian at random times. No command may outlive its lock or overlap with another,
+ * and no process may remain after the lease.
  */
 @RealTime
 class AttackTest {
@@ -32,10 +32,7 @@ class AttackTest {
     private static final int AT_A_TIME = 3;
     private static final Duration LENGTH = Duration.ofSeconds(Integer.getInteger("mortise.attack.seconds", 12));
 
-    /**
-     * The first number on every line is the command's token: never a smaller one than on the line before. The second is the
-     * time on the machine's uptime clock, read shortly before the line was written.
-     */
+    /** Appends lines with the token, which must never decrease, and the uptime just before the write. */
     private static final String COMMAND = "line() { read -r up rest </proc/uptime; echo $MORTISE_TOKEN $up >>\"$0\"; };"
             + " beat() { trap '' TERM; while :; do line; sleep 0.02; done; };"
             + " beat & line; echo in; sleep 0.5; sleep 0.$1; line";
@@ -115,13 +112,13 @@ class AttackTest {
                 Thread.sleep(random.nextInt(1500));
             }
             case 1 -> {
-                // Connecting, acquiring.
+                // Mortise is connecting or acquiring.
                 when = "guardian";
                 guardian = awaitChild(mortise, 1);
                 pause(random, 300);
             }
             case 2 -> {
-                // Between the gate and the watch.
+                // The command is at the gate, and the watchdog may not have started.
                 when = "command";
                 awaitChild(mortise, 2);
                 pause(random, 30);

@@ -20,10 +20,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Each mistake gets one line that says what to do, its exit code, and shows no secret; the command does not run. */
+/** Each mistake prints one line with a remedy and no secret, and sets the exit code. The command does not run. */
 @Slow("argument handling; starts a JVM per input")
 class BadInputTest {
-    /** All printable characters of ASCII, in no order that a message could have by chance. */
+    /** All printable ASCII characters, in an order that no message contains by chance. */
     private static final String SECRET =
             "p~}|{zyxwvutsrqponmlkjihgfedcba`_^]\\[ZYXWVUTSRQPONMLKJIHGFEDCBA@?>=<;:9876543210/.-,+*)('&%$#\"! q";
 
@@ -97,7 +97,7 @@ class BadInputTest {
         return words.toArray(String[]::new);
     }
 
-    /** In this very JVM: none of these gets far enough for a signal handler or a process. */
+    /** These cases run in this JVM, because they fail before any signal handler or process starts. */
     @ParameterizedTest
     @MethodSource("cases")
     void arguments(Case one) {
@@ -116,7 +116,7 @@ class BadInputTest {
     private static void assertRefused(int expected, int code, String err, String part) {
         assertThat(err).startsWith("mortise: ").contains(part).hasLineCount(1).endsWith("\n");
         assertThat(err).doesNotContain("Exception").doesNotContain("\tat ");
-        // Any eight characters of it are too many.
+        // No eight consecutive characters of the secret may appear.
         for (int i = 0; i + 8 <= SECRET.length(); i++) {
             assertThat(err).doesNotContain(SECRET.substring(i, i + 8));
         }
@@ -145,7 +145,7 @@ class BadInputTest {
         assertRefused(64, "more than 512", run("\u00fc".repeat(257)));
     }
 
-    /** A name that is not UTF-8, which Java cannot even say. */
+    /** A shell builds the name, because Java cannot pass bytes that are not UTF-8. */
     @Test
     void nameOfOtherBytes() throws Exception {
         ProcessBuilder builder = run();
@@ -155,7 +155,7 @@ class BadInputTest {
         assertRefused(64, "argument 2 is not UTF-8", builder.command(words));
     }
 
-    /** Odd names are names, and are printed so that they do no harm. */
+    /** Unusual names work, and are escaped in messages. */
     @ParameterizedTest
     @ValueSource(
             strings = {"a b {a}/../%s\\ \u202egnp \ud83d\udd12 \u001b[31m $(touch ran)", "-x", "@file", "--", "\n"})
@@ -175,7 +175,7 @@ class BadInputTest {
                 .doesNotContain("\u001b", "\u202e");
     }
 
-    /** 512 bytes are a name. */
+    /** A name may have 512 bytes. */
     @Test
     void longestName() throws Exception {
         ProcessBuilder builder = Mortise.builder(processes, folder, "run", "\u00fc".repeat(256), "--", "true");
@@ -232,7 +232,7 @@ class BadInputTest {
         Path closed = Files.createDirectory(folder.resolve("closed"));
         Files.setPosixFilePermissions(closed, PosixFilePermissions.fromString("r-xr-xr-x"));
         if (Files.isWritable(closed)) {
-            // To root no folder of a disk is; but nobody makes files there.
+            // Root can write to any ordinary folder, but not to /proc.
             closed = Path.of("/proc");
         }
         ProcessBuilder builder = run("x");
@@ -241,7 +241,7 @@ class BadInputTest {
         assertRefused(69, "its folder", run("x", "--store", "jdbc:sqlite:" + closed + "/a.db"));
     }
 
-    /** A folder of another file system that is full. */
+    /** The store's folder is on a full file system. */
     @Test
     void fullFolder() throws Exception {
         Path full = Files.createDirectory(folder.resolve("full"));
@@ -262,11 +262,11 @@ class BadInputTest {
         try {
             Files.write(folder.resolve("filler"), new byte[1 << 16]);
         } catch (IOException e) {
-            // Full.
+            // The file system is full, as intended.
         }
     }
 
-    /** With MORTISE_DEBUG the stack is shown, and still no secret. */
+    /** MORTISE_DEBUG prints the stack trace, but no secret. */
     @Test
     void debug() throws Exception {
         ProcessBuilder builder = run("x", "-o", "colour=" + SECRET);

@@ -16,7 +16,7 @@ import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** The conformance table against the kit's reports. The store modules are tested before this one. */
+/** Compares the conformance table with the kit's reports. The store modules are tested before this one. */
 class ConformanceTest {
     /** Each run checks its own row; this finds rows that no run supports. */
     @Test

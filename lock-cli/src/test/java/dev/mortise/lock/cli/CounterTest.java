@@ -12,7 +12,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Eight processes add one to a number in a plain file that nothing else protects: not one is lost. */
+/** Eight processes increment a number in a plain file under the lock, and no update is lost. */
 class CounterTest {
     private static final int PROCESSES = 8;
     private static final int RUNS = Integer.getInteger("mortise.counter.runs", 2);
@@ -48,7 +48,7 @@ class CounterTest {
     private Process adder(Path counter) throws IOException {
         List<String> words = new ArrayList<>(
                 List.of("sh", "-ec", "i=0; while [ $i -lt " + RUNS + " ]; do i=$((i+1)); \"$@\"; done", "x"));
-        // The number is gone from the file for a moment, so that anybody beside us would see none.
+        // The file is empty for a moment, so a concurrent holder would fail to read it.
         words.addAll(Mortise.words(
                 "run",
                 "counter",

@@ -35,13 +35,13 @@ class EtcdOutliveTest extends Outliving {
         cluster.members().subList(0, 2).forEach(EtcdServer::resume);
     }
 
-    /** As it declares: on a busy machine the leader may change, and each lease begins anew. Its shortest lease is 2 s. */
+    /** Follows the declared bound: a leader change on a busy machine restarts each etcd lease, of at least 2 s. */
     @Override
     int freedWithin() {
         return 2 * LEASE + 2 * 2;
     }
 
-    /** The leader is killed while the command runs, and another is frozen and comes back: nobody notices. */
+    /** The command completes although the etcd leader is killed. */
     @Test
     void membersFailUnderTheCommand() throws Exception {
         ProcessBuilder words = Mortise.builder(
@@ -65,7 +65,7 @@ class EtcdOutliveTest extends Outliving {
         Files.createFile(log());
     }
 
-    /** One of three is gone: it works as if nothing had happened. */
+    /** The lock works with one of three members down. */
     @Test
     void aMinorityIsGone() throws Exception {
         cluster.member(1).kill();
@@ -73,7 +73,7 @@ class EtcdOutliveTest extends Outliving {
         assertThat(next.exit()).as(next.err()).isZero();
     }
 
-    /** Two of three are gone: one line that says what was tried, and nothing has run. */
+    /** With two of three members down, one error line names the store, and the command does not run. */
     @Test
     void noMajority() throws Exception {
         cluster.members().subList(0, 2).forEach(EtcdServer::kill);
@@ -84,7 +84,6 @@ class EtcdOutliveTest extends Outliving {
         Files.createFile(log());
     }
 
-    /** None is there. */
     @Test
     void noStore() throws Exception {
         cluster.members().forEach(EtcdServer::kill);

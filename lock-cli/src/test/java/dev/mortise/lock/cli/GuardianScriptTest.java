@@ -31,19 +31,16 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The guardian's protocol, line by line, without a JVM beside it; in the two shells that are `sh` nearly everywhere. */
+/** Tests the guardian's protocol directly, in dash and bash, the two usual implementations of sh. */
 @Execution(ExecutionMode.CONCURRENT)
 @ParameterizedClass
 @ValueSource(strings = {"dash", "bash"})
 @RealTime
 class GuardianScriptTest {
-    /** Hundredths of a second. */
+    /** The grace period, in hundredths of a second. */
     private static final long GRACE = 60;
 
-    /**
-     * What a machine may be late by that has ten times more to do than it can. The grace here is a third of the shortest
-     * that users have; that real leases are kept is shown by {@link OutliveTest} and {@link AttackTest}.
-     */
+    /** The allowance for an overloaded machine. {@link OutliveTest} and {@link AttackTest} test real leases. */
     private static final long NOISE = 50;
 
     private static final Duration SOON = Duration.ofSeconds(10);
@@ -62,7 +59,7 @@ class GuardianScriptTest {
     private OutputStream in;
     private Process command;
     private String script = Script.read("guardian.sh");
-    /** As another user, say. */
+    /** Words that precede each command line, for example to run it as another user. */
     private List<String> prefix = List.of();
 
     @BeforeEach
@@ -93,7 +90,7 @@ class GuardianScriptTest {
                     new BufferedReader(new InputStreamReader(started.getInputStream(), StandardCharsets.US_ASCII))) {
                 lines.lines().forEach(said::add);
             } catch (IOException | java.io.UncheckedIOException e) {
-                // Closed.
+                // The guardian closed its output.
             }
         });
         reader.setDaemon(true);
@@ -147,7 +144,7 @@ class GuardianScriptTest {
         return said.poll(10, TimeUnit.SECONDS);
     }
 
-    /** A command of sh at the gate, that adds lines to {@code out}. */
+    /** Starts a shell script at the gate. Its {@code $1} is the file {@code out}. */
     private void command(boolean alone, String script) throws IOException {
         List<String> words = new ArrayList<>();
         if (!alone) {
@@ -191,7 +188,7 @@ class GuardianScriptTest {
         say("group " + command.pid() + " " + Machine.stat(command.pid()).born + " " + reach);
     }
 
-    /** Lets a command run under a lease that ends then. */
+    /** Runs a command under a lease of this length, and returns the deadline. */
     private long run(long hundredths, String script) throws IOException {
         command(false, script);
         long end = Machine.uptime() + hundredths;
@@ -201,7 +198,7 @@ class GuardianScriptTest {
         return end;
     }
 
-    /** @return when the last process of the command was gone */
+    /** Returns the uptime at which the command's last process was gone. */
     private long awaitCommandGone() throws IOException {
         processes.awaitNone(SOON, "ROLE=command");
         return Machine.uptime();
@@ -211,24 +208,24 @@ class GuardianScriptTest {
             "trap '' TERM; (trap '' TERM HUP; echo running >>$1; sleep 100; sleep 100) & "
                     + "sleep 100; sleep 100; wait";
 
-    /** The command does not run before the guardian keeps watch. */
+    /** The command does not run before the watchdog has started. */
     @Test
     void nothingRunsBeforeTheGateIsOpened() throws Exception {
         command(false, "echo running >>$1; sleep 100");
-        // At the gate: it has read what it is, and waits.
+        // The command has opened the gate's pipe and waits.
         await().atMost(SOON).until(() -> Files.exists(Path.of("/proc/" + command.pid() + "/fd/4")));
         assertThat(written()).isEmpty();
         say("end " + (Machine.uptime() + 1000));
         assertThat(written()).isEmpty();
         group("all");
         awaitWritten("running");
-        // In the end: a program that begins opens files of its own for a moment.
+        // Poll, because a starting program briefly opens files of its own.
         await().atMost(SOON)
                 .untilAsserted(() -> assertThat(Path.of("/proc/" + command.pid() + "/fd"))
                         .isDirectoryNotContaining("glob:**/{3,4}"));
     }
 
-    /** If mortise is gone before the guardian knows the command, it never runs, and nothing is left. */
+    /** If mortise dies before it registers the command, the command never runs, and no process remains. */
     @Test
     void endOfFileBeforeTheCommandIsKnown() throws Exception {
         command(false, "echo running >>$1; sleep 100");
@@ -242,7 +239,7 @@ class GuardianScriptTest {
         assertThat(folder.resolve("noise")).isEmptyFile();
     }
 
-    /** If the guardian is killed, what waits at the gate never runs; what comes to the gate later does not wait. */
+    /** After the guardian is killed, a command at the gate exits without running, and so does a later one. */
     @Test
     void aKilledGuardianOpensNoGate() throws Exception {
         command(false, "echo running >>$1; sleep 100");
@@ -256,7 +253,7 @@ class GuardianScriptTest {
         processes.awaitNone(SOON);
     }
 
-    /** TERM comes at end - grace, KILL at end - grace/3, for grandchildren that ignore TERM, too. */
+    /** TERM is sent at end - grace and KILL at end - grace/3, which also stops grandchildren that ignore TERM. */
     @Test
     void allIsGoneBeforeTheEnd() throws Exception {
         long end = run(200, STUBBORN);
@@ -267,7 +264,7 @@ class GuardianScriptTest {
         assertThat(command.waitFor()).isEqualTo(128 + 9);
     }
 
-    /** A command that hears TERM has the time from then to KILL for its own end. */
+    /** A command that handles TERM has time to exit before KILL. */
     @Test
     void termComesFirst() throws Exception {
         long end = run(200, "trap 'echo term >>$1; exit 3' TERM; echo running >>$1; while :; do sleep 0.01; done");
@@ -276,7 +273,6 @@ class GuardianScriptTest {
         assertThat(written()).contains("term");
     }
 
-    /** A stopped command hears TERM as well. */
     @Test
     void stoppedCommandHearsTerm() throws Exception {
         run(
@@ -285,7 +281,7 @@ class GuardianScriptTest {
         assertThat(command.waitFor()).isEqualTo(3);
     }
 
-    /** Each confirmed renewal moves the end; the last one counts. */
+    /** Each renewal moves the deadline, and the latest deadline applies. */
     @Test
     void renewalsMoveTheEnd() throws Exception {
         long first = run(150, STUBBORN);
@@ -299,7 +295,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isBetween(end - GRACE / 3, end + NOISE);
     }
 
-    /** What is written while the guardian is stopped does not grow younger in the pipe. */
+    /** A deadline that waits in the pipe while the guardian is stopped does not move. */
     @Test
     void endsAreAbsolute() throws Exception {
         Processes.signal("STOP", guardian.pid());
@@ -314,7 +310,7 @@ class GuardianScriptTest {
         assertThat(written()).isEmpty();
     }
 
-    /** A stopped guardian ends the command in time: it cannot hear of renewals, and does not go on without them. */
+    /** A stopped guardian forwards no renewals, so the watchdog stops the command at the previous deadline. */
     @Test
     void aStoppedGuardianEndsTheCommand() throws Exception {
         long end = run(200, STUBBORN);
@@ -323,7 +319,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
     }
 
-    /** So does a killed one, by the last end that it knew. */
+    /** If the guardian is killed, the watchdog stops the command at the last deadline that it received. */
     @Test
     void theWatchOutlivesItsGuardian() throws Exception {
         long end = run(200, STUBBORN);
@@ -339,7 +335,7 @@ class GuardianScriptTest {
                 .orElseThrow();
     }
 
-    /** Without its watch the guardian gives up at the next renewal, and the command with it. */
+    /** If the watchdog is killed, the guardian stops the command and exits at the next renewal. */
     @Test
     void aKilledWatchIsNoticed() throws Exception {
         long end = run(300, STUBBORN);
@@ -352,7 +348,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThan(end - GRACE);
     }
 
-    /** The clock decides, not the sleep. */
+    /** The watchdog checks the clock after each sleep, so a killed sleep does not stop the command early. */
     @Test
     void aKilledSleepIsSleptAgain() throws Exception {
         long end = run(250, STUBBORN);
@@ -366,7 +362,7 @@ class GuardianScriptTest {
         awaitCommandGone();
     }
 
-    /** When mortise is gone, TERM comes at once and KILL after the grace, long before the end. */
+    /** When mortise dies, TERM is sent at once and KILL after the grace period, long before the deadline. */
     @Test
     void endOfFileEndsTheCommand() throws Exception {
         long end = run(2000, STUBBORN);
@@ -377,7 +373,7 @@ class GuardianScriptTest {
         processes.awaitNone(SOON);
     }
 
-    /** It does not wait for KILL when all have heard TERM. */
+    /** The guardian exits without waiting for the KILL time if TERM stopped every process. */
     @Test
     void endOfFileIsQuickForCommandsThatHearTerm() throws Exception {
         long end = run(2000, "trap 'echo term >>$1; exit 3' TERM; echo running >>$1; while :; do sleep 0.01; done");
@@ -388,7 +384,7 @@ class GuardianScriptTest {
         processes.awaitNone(SOON);
     }
 
-    /** When mortise is gone and the end is nearer than the grace, KILL does not wait for the grace. */
+    /** If mortise dies shortly before the deadline, KILL does not wait for the full grace period. */
     @Test
     void endOfFileShortBeforeTheEnd() throws Exception {
         long end = run(150, STUBBORN);
@@ -397,7 +393,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThanOrEqualTo(end + NOISE);
     }
 
-    /** To look for the command's processes takes a program or two, and each takes long where there is much to do. */
+    /** Slows down {@code cat}, with which the guardian scans for processes, as an overloaded machine would. */
     private void slowLooks() throws IOException {
         Path cat = Files.writeString(folder.resolve("cat"), "#!/bin/sh\n/bin/sleep 4\nexec /bin/cat \"$@\"\n");
         install(cat, "cat");
@@ -418,7 +414,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
     }
 
-    /** What a shell with job control has put into groups of its own belongs to the command, too. */
+    /** Processes that a shell with job control puts into other groups also belong to the command. */
     @Test
     void otherGroupsOfTheSession() throws Exception {
         long end = run(
@@ -433,7 +429,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThanOrEqualTo(end + NOISE);
     }
 
-    /** `sweep` names those that are left, and with a signal ends them; others stay untouched. */
+    /** {@code sweep} lists and signals the command's remaining processes, and no others. */
     @Test
     void sweep() throws Exception {
         run(2000, "sleep 100 & sleep 101 & echo running >>$1");
@@ -452,7 +448,7 @@ class GuardianScriptTest {
         assertThat(said).isEmpty();
     }
 
-    /** `done` ends guardian and watch, and nothing else. */
+    /** {@code done} stops the guardian and the watchdog, but not the command. */
     @Test
     void done() throws Exception {
         run(2000, "echo running >>$1; sleep 100");
@@ -466,7 +462,6 @@ class GuardianScriptTest {
         assertThat(said).isEmpty();
     }
 
-    /** `done` before there was a command. */
     @Test
     void doneWithoutCommand() throws Exception {
         say("done");
@@ -474,7 +469,7 @@ class GuardianScriptTest {
         processes.awaitNone(SOON);
     }
 
-    /** Signals reach the command's group as what they are. */
+    /** Signals reach the command's process group unchanged. */
     @Test
     void signals() throws Exception {
         run(
@@ -488,7 +483,7 @@ class GuardianScriptTest {
         awaitWritten("hup");
     }
 
-    /** A process that has got the command's number later is not touched. */
+    /** A process that has reused the command's pid gets no signal. */
     @Test
     void strangersAreNotTouched() throws Exception {
         Process stranger =
@@ -505,12 +500,12 @@ class GuardianScriptTest {
         assertThat(stranger.isAlive()).isTrue();
     }
 
-    /** The command has taken all the processes that its user may have: it is ended in time, by those that are there. */
+    /** The command is stopped in time even if it has exhausted its user's process limit, so that nothing can fork. */
     @Test
     void noProcessToBeHad() throws Exception {
         Path setpriv = Path.of("/usr/bin/setpriv");
         assumeTrue("root".equals(System.getProperty("user.name")) && Files.isExecutable(setpriv), "needs another user");
-        // One that nobody has, and no other test: zombies count, too.
+        // Pick an unused user id, because zombies of other tests count toward the limit.
         int user = 60000 + ThreadLocalRandom.current().nextInt(5000);
         List<String> other = List.of(
                 setpriv.toString(),
@@ -536,7 +531,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThanOrEqualTo(end + NOISE);
     }
 
-    /** `alone`: the process itself is ended, in whatever group it is. */
+    /** With {@code alone}, only the command's own process is stopped, whatever its group. */
     @Test
     void alone() throws Exception {
         command(true, "trap '' TERM; echo running >>$1; sleep 100; sleep 100");
@@ -551,7 +546,7 @@ class GuardianScriptTest {
         assertThat(Machine.uptime()).isBetween(end - GRACE / 3, end + NOISE);
     }
 
-    /** Signals that are meant for mortise or the command do not end their guardian. */
+    /** Signals meant for mortise or the command do not stop the guardian. */
     @Test
     void guardianIgnoresSignals() throws Exception {
         run(2000, "echo running >>$1; sleep 100");
@@ -564,7 +559,7 @@ class GuardianScriptTest {
         assertThat(watch()).isNotNull();
     }
 
-    /** Without a folder for temporary files. */
+    /** The guardian works without a temporary folder. */
     @Test
     void noFileIsMade() throws Exception {
         assertThat(temporary).isEmptyDirectory();
@@ -578,7 +573,9 @@ class GuardianScriptTest {
         assertThat(script).contains("false &&");
     }
 
-    /** In a shell whose here-documents are files, there are files for a moment, and none from `ready` on. */
+    /**
+     * If the shell's here-documents are not pipes, the guardian uses named pipes and deletes them before {@code ready}.
+     */
     @Test
     void pipesWithNames() throws Exception {
         oldShell();
@@ -592,7 +589,7 @@ class GuardianScriptTest {
         assertThat(temporary).isEmptyDirectory();
     }
 
-    /** There, a guardian that is killed lets nobody wait at a gate that it has left behind. */
+    /** With named pipes, a killed guardian leaves no command waiting at the gate. */
     @Test
     void pipesWithNamesAndAKilledGuardian() throws Exception {
         oldShell();
@@ -603,7 +600,7 @@ class GuardianScriptTest {
         assertThat(written()).isEmpty();
     }
 
-    /** And without a folder for temporary files it says so, and ends. */
+    /** If named pipes are needed and the temporary folder is missing, the guardian reports that and exits. */
     @Test
     void noTemporaryFolder() throws Exception {
         oldShell();
@@ -613,7 +610,7 @@ class GuardianScriptTest {
         assertThat(other.waitFor()).isNotZero();
     }
 
-    /** A line that was cut off by the death of mortise is none. */
+    /** The guardian ignores a message that mortise's death truncated. */
     @Test
     void halfALine() throws Exception {
         long end = run(200, STUBBORN);
@@ -622,7 +619,7 @@ class GuardianScriptTest {
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
     }
 
-    /** All that the command reads and has in its environment is its own. */
+    /** The command inherits none of the guardian's variables or file descriptors. */
     @Test
     void commandSeesNothingOfThis() throws Exception {
         run(2000, "env >>$1; ls -l /proc/$$/fd >>$1; echo running >>$1; sleep 100");

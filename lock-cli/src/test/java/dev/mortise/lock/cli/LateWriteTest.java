@@ -13,8 +13,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * What no guardian reaches, the resource turns away: a process that has left its session, was stopped, and goes on when
- * the lock is somebody else's, can neither write nor read with its old token.
+ * The fence rejects a process that the guardian cannot stop. The process leaves its session, pauses until another
+ * holder has the lock, and can then neither write nor read with its old token.
  */
 @RealTime
 class LateWriteTest {

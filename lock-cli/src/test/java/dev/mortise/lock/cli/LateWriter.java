@@ -11,7 +11,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 
-/** A command that leaves its session, so that no guardian can end it, and writes when the file {@code go} is there. */
+/** A command that writes and reads behind the fence once the file {@code go} exists. */
 final class LateWriter {
     private LateWriter() {}
 

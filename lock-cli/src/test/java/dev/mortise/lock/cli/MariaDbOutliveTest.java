@@ -21,7 +21,7 @@ class MariaDbOutliveTest extends Outliving {
         return List.of("--store", server.url("test"), "-o", "user=test");
     }
 
-    /** The release waits for the server for a call timeout, a quarter of the lease, and so does the end of the client. */
+    /** The release and the client's close each wait up to a call timeout, which is a quarter of the lease. */
     @Override
     int endedWithin() {
         return super.endedWithin() + LEASE / 4;

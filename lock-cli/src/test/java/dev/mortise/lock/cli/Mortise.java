@@ -16,9 +16,9 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** {@code mortise} as users start it: a program of its own, on the class path of the tests. */
+/** Runs {@code mortise} as a separate process, on the tests' class path. */
 final class Mortise {
-    /** For what takes as long as it takes on a busy machine. */
+    /** A timeout that is long enough for a busy machine. */
     static final Duration LONG = Duration.ofSeconds(60);
 
     private static final Path NATIVE = nativeFolder();
@@ -61,9 +61,9 @@ final class Mortise {
             "-XX:+UseSerialGC",
             "-Xmx64m",
             "-Dsun.misc.unsafe.memory.access=allow",
-            // As the manifest of the jar says: from JDK 24 on, the driver would otherwise be told of on standard error.
+            // The jar's manifest sets this too. Without it, JDK 24 and later warn about the SQLite driver.
             "--enable-native-access=ALL-UNNAMED",
-            // Where the driver unpacks its library, which a killed JVM leaves behind.
+            // The driver unpacks its native library here, and a killed JVM does not delete it.
             "-Dorg.sqlite.tmpdir=" + NATIVE);
 
     private static final List<String> CLASSES = StartedOften.options(
@@ -76,7 +76,7 @@ final class Mortise {
             "--",
             "true");
 
-    /** The words that start it. */
+    /** Returns the command line that starts mortise. */
     static List<String> words(String... arguments) {
         List<String> words = new ArrayList<>();
         words.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
@@ -87,7 +87,7 @@ final class Mortise {
         return words;
     }
 
-    /** Ready to be started with locks in this folder. */
+    /** Returns a builder whose default store is in this folder. */
     static ProcessBuilder builder(Processes processes, Path folder, String... arguments) {
         ProcessBuilder builder = processes.mark(new ProcessBuilder(words(arguments)));
         builder.environment()
@@ -98,7 +98,7 @@ final class Mortise {
         return builder;
     }
 
-    /** The folder for temporary files of all that is started; it must be empty at the end. */
+    /** Returns the temporary folder of the started processes, which must be empty after a test. */
     static Path tmp(Path folder) {
         try {
             return Files.createDirectories(folder.resolve("tmp"));

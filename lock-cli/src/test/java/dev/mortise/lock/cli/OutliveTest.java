@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
-/** The command never outlives the lock, on the default store: also with a guardian in trouble, and from a terminal. */
+/** The command never outlives the lock on the default store, even if the guardian fails or a terminal sends signals. */
 @RealTime
 class OutliveTest extends Outliving {
     @Override
@@ -30,7 +30,7 @@ class OutliveTest extends Outliving {
     void bringStoreBack() throws IOException {
         Path store = folder.resolve("state/mortise");
         if (Files.exists(store)) {
-            // Made again by who looked there.
+            // A client recreated the folder in the meantime.
             Files.move(store, folder.resolve("new"));
         }
         Files.move(folder.resolve("away"), store);
@@ -42,7 +42,7 @@ class OutliveTest extends Outliving {
         stopOutsideCommit(holder.pid());
     }
 
-    /** Who is stopped inside a commit keeps all others from writing to an SQLite database until he goes on. */
+    /** Retries the stop, because a process that is stopped inside an SQLite commit blocks all other writers. */
     private static void stopOutsideCommit(long stopped) throws Exception {
         while (Mortise.read(Path.of("/proc/locks"))
                 .lines()
@@ -53,7 +53,7 @@ class OutliveTest extends Outliving {
         }
     }
 
-    /** The whole machine seems to stand still for mortise and guardian; their watch alone goes on. */
+    /** Mortise and its guardian are both stopped, so only the watchdog runs. */
     @Test
     void stoppedWithItsGuardian() throws Exception {
         Mortise holder = start(holder());
@@ -76,7 +76,7 @@ class OutliveTest extends Outliving {
                 .orElseThrow();
     }
 
-    /** Without a guardian there is no command: mortise kills it at once, and only then gives the lock back. */
+    /** If the guardian is killed, mortise kills the command at once and then releases the lock. */
     @Test
     void guardianKilled() throws Exception {
         Mortise holder = start(holder());
@@ -89,7 +89,7 @@ class OutliveTest extends Outliving {
                 .isEqualTo("mortise: the guardian of the command was killed, and the command was ended\n");
     }
 
-    /** Both killed: a limit by the manual, and yet their watch ends the command. */
+    /** The watchdog stops the command even if mortise and the guardian are both killed. */
     @Test
     void killedWithItsGuardian() throws Exception {
         Mortise holder = start(holder());
@@ -102,14 +102,14 @@ class OutliveTest extends Outliving {
         assertHandedOver(holder, next, since);
     }
 
-    /** A shell with job control on a terminal of its own, to type into. */
+    /** An interactive shell with job control, on its own pseudo-terminal. */
     private final class Terminal {
         private final Mortise script;
         private final OutputStream keys;
 
         Terminal() throws IOException {
             ProcessBuilder builder = Mortise.builder(processes, folder);
-            // Not the test's own input: what is typed comes through a pipe.
+            // Keystrokes come through a named pipe.
             builder.command("sh", "-c", "exec script -qfc 'bash --norc --noprofile -i' /dev/null <\"$0\"", pipe());
             builder.environment().put("TERM", "dumb");
             script = Mortise.start(folder, builder);
@@ -138,7 +138,7 @@ class OutliveTest extends Outliving {
             for (String word : builder.command()) {
                 line.append(" '").append(word.replace("'", "'\\''")).append('\'');
             }
-            // Through a file: a terminal takes no long lines.
+            // The line goes through a file, because a terminal limits the length of a line.
             Path file = Files.writeString(folder.resolve("line"), line + "\n");
             type(". " + file + "\n");
         }
@@ -158,7 +158,7 @@ class OutliveTest extends Outliving {
                 .pid();
     }
 
-    /** Ctrl-Z stops mortise alone; its command is ended in time, and `fg` says that the lock was lost. */
+    /** Ctrl-Z stops only mortise. The command is stopped in time, and after {@code fg} mortise reports the loss. */
     @Test
     void controlZ() throws Exception {
         Terminal terminal = new Terminal();
@@ -176,7 +176,7 @@ class OutliveTest extends Outliving {
         terminal.end();
     }
 
-    /** Ctrl-C reaches the command once, as INT; it may take its time, and a second one works, too. */
+    /** Each Ctrl-C reaches the command once, as INT, and mortise waits for the command to exit. */
     @Test
     void controlC() throws Exception {
         Terminal terminal = new Terminal();
@@ -226,7 +226,7 @@ class OutliveTest extends Outliving {
         terminal.end();
     }
 
-    /** In the foreground Ctrl-Z stops the command, too; it is ended in time all the same. */
+    /** In the foreground, Ctrl-Z also suspends the command, which is still killed before the deadline. */
     @Test
     void controlZInTheForeground() throws Exception {
         Terminal terminal = new Terminal();

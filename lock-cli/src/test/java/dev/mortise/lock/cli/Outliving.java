@@ -17,22 +17,22 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * The command never outlives the lock, on whatever store. In each test the holder suffers something, while another mortise waits for the
- * same lock: the other is in within the lease and two seconds (or what the store declares), with a larger token, and finds nobody of the first command
- * alive, grandchildren that ignore TERM included.
+ * Tests that the command never outlives the lock. Each test injects a fault into the holder while a second mortise
+ * waits. The second must acquire within the store's declared bound, get a larger token, and find no process of the
+ * first command, not even a grandchild that ignores TERM.
  */
 abstract class Outliving {
     static final int LEASE = 4;
 
-    /** In seconds: what a busy machine adds to a time limit. That nobody outlives the lock is seen by its traces, and not by the time. */
+    /** Seconds added to time limits for a busy machine. The safety checks use the logged tokens, not these limits. */
     static final int BUSY = 3;
 
-    /** Every process of the first command writes its token again and again, so that one that outlives it is seen. */
+    /** Every process of the first command keeps logging its token, which reveals any process that outlives the lock. */
     private static final String STUBBORN =
             "beat() { trap '' TERM; while :; do echo $MORTISE_TOKEN >>\"$0\"; sleep 0.2; done; };"
                     + " beat & (beat & sleep 100) & echo in $MORTISE_TOKEN; wait; sleep 100";
 
-    /** The second command looks first of all who is there. */
+    /** The second command first records any surviving process of the first. */
     private static final String NEXT =
             "grep -lzx MORTISE_TOKEN=$(head -n 1 \"$0\") /proc/[0-9]*/environ 2>/dev/null >\"$1\"; echo $MORTISE_TOKEN >>\"$0\"; read up rest"
                     + " </proc/uptime; echo at $up token $MORTISE_TOKEN; exec sleep 0.5";
@@ -85,7 +85,7 @@ abstract class Outliving {
                 holder.awaitOut("in ");
                 return holder;
             } catch (AssertionError e) {
-                // On a busy machine a first connection can take longer than the call timeout, a quarter of so short a
+                // On a busy machine the first connection can exceed the call timeout, which is a quarter of this short
                 // lease.
                 if (tries == 3
                         || Files.exists(log())
@@ -97,7 +97,7 @@ abstract class Outliving {
         }
     }
 
-    /** Its lease is longer, and so is its call timeout: it has to connect beside everything else that begins or comes back then. */
+    /** Starts the second mortise. Its longer lease gives it a longer call timeout, for a busy or recovering store. */
     Mortise next() throws IOException {
         Stream<String> words = Stream.of(
                         Stream.of("run", "x", "--lease", 4 * LEASE + "s"),
@@ -107,7 +107,7 @@ abstract class Outliving {
         return Mortise.start(processes, folder, words.toArray(String[]::new));
     }
 
-    /** @param since when the holder suffered, on the uptime clock */
+    /** Checks the second command. {@code since} is the uptime at which the fault was injected. */
     void assertHandedOver(Mortise holder, Mortise next, long since) throws Exception {
         assertThat(next.exit()).as(next.err()).isZero();
         List<String> at = List.of(next.out().strip().split(" ", -1));
@@ -121,7 +121,7 @@ abstract class Outliving {
         assertThat(seen()).as("still alive when the next command began").isEmptyFile();
     }
 
-    /** In hundredths of a second: what a busy machine may add to three steps, each of which takes no longer than a start. */
+    /** Estimates the machine's load as the extra time of three JVM starts, in hundredths of a second. */
     private long delay() throws Exception {
         long since = Machine.uptime();
         assertThat(Mortise.start(processes, folder, "--version").exit()).isZero();
@@ -134,7 +134,7 @@ abstract class Outliving {
         return Long.parseLong(in.group(1));
     }
 
-    /** The waiting one is at the store when the first one suffers. */
+    /** Starts the second mortise and waits until its guardian runs. */
     Mortise waiting() throws Exception {
         Mortise next = next();
         await().atMost(Mortise.LONG)
@@ -153,7 +153,7 @@ abstract class Outliving {
         assertHandedOver(holder, next, since);
     }
 
-    /** Stopped, and continued when the lock is somebody else's: it says that the lock was lost. */
+    /** The holder resumes after another process has taken the lock, and reports the loss. */
     @Test
     void stopped() throws Exception {
         Mortise holder = start(holder());
@@ -167,27 +167,27 @@ abstract class Outliving {
         assertSaysNoMore(errors(holder));
     }
 
-    /** At any moment, but for those at which the store says that a stopped client harms others. */
+    /** Stops the holder. An override avoids moments at which a stopped client blocks the store. */
     void stop(Mortise holder) throws Exception {
         Processes.signal("STOP", holder.pid());
     }
 
-    /** @param err of one that was stopped, and went on when the lock was somebody else's */
+    /** Checks the error output of a holder that resumed after it had lost the lock. */
     void assertSaysNoMore(String err) {
         assertThat(err).hasLineCount(1);
     }
 
-    /** In seconds: when the lock of one that has died is free, and the next one is in, at the latest. */
+    /** Returns the maximum seconds from a holder's death until the next command starts. */
     int freedWithin() {
         return LEASE + 2;
     }
 
-    /** In seconds: how soon a holder has ended its command and itself, when the store does not answer any more. */
+    /** Returns the maximum seconds from the store's failure until the holder exits. */
     int endedWithin() {
         return LEASE + 2;
     }
 
-    /** What it said beside warnings: each of these is a line too. */
+    /** Returns the error output without warnings. */
     static String errors(Mortise mortise) {
         return mortise.err()
                 .lines()
@@ -204,15 +204,15 @@ abstract class Outliving {
         Files.createFile(log());
     }
 
-    /** The arguments that name the store. */
+    /** Returns the arguments that select the store. */
     abstract List<String> store();
 
-    /** From now on the store does not answer. */
+    /** Makes the store stop responding. */
     abstract void loseStore() throws Exception;
 
     abstract void bringStoreBack() throws Exception;
 
-    /** No renewal comes through: the command is ended in time, and the exit code says why. */
+    /** When renewals fail, the command is stopped in time, and the exit code reports the loss. */
     @Test
     void storeUnreachable() throws Exception {
         Mortise holder = start(holder());

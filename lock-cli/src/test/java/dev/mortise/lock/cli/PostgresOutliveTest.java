@@ -24,7 +24,7 @@ class PostgresOutliveTest extends Outliving {
         return List.of("--store", server.url(), "-o", "user=test");
     }
 
-    /** The release waits for the server for a call timeout, a quarter of the lease, and so does the end of the client. */
+    /** The release and the client's close each wait up to a call timeout, which is a quarter of the lease. */
     @Override
     int endedWithin() {
         return super.endedWithin() + LEASE / 4;
@@ -40,7 +40,7 @@ class PostgresOutliveTest extends Outliving {
         server.signal("CONT");
     }
 
-    /** It is the advisory lock: the server knows it, by the session of the one who holds it. */
+    /** The server lists the advisory lock of the holder's session. */
     @Test
     void isAnAdvisoryLock() throws Exception {
         String held = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND granted";
@@ -49,11 +49,11 @@ class PostgresOutliveTest extends Outliving {
         Processes.signal("TERM", holder.pid());
         holder.exit();
         processes.awaitNone(Mortise.LONG);
-        // Its session ends with its process, which the server notices by itself.
+        // The server notices the closed connection asynchronously.
         await().untilAsserted(() -> assertThat(server.text(held)).isEqualTo("0"));
     }
 
-    /** The server ends the session of the holder, who goes on: the row still says who it is, until it is renewed or ends. */
+    /** The server terminates the holder's session. The row still names the holder, so the next command must wait. */
     @Test
     void sessionEndedUnderTheCommand() throws Exception {
         ProcessBuilder words = Mortise.builder(

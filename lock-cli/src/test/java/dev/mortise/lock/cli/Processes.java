@@ -14,22 +14,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 
-/**
- * All that a test starts, whoever its parent has become: every process inherits a variable with a mark of its own.
- * Closing kills what is left.
- */
+/** Tracks every process that a test starts, even orphans, by an inherited environment variable. Closing kills them. */
 final class Processes implements AutoCloseable {
     private static final String VARIABLE = "MORTISE_TEST_MARK";
 
     private final String mark = UUID.randomUUID().toString();
 
-    /** Puts the mark on what is started from here. */
+    /** Makes the builder's processes tracked. */
     ProcessBuilder mark(ProcessBuilder builder) {
         builder.environment().put(VARIABLE, mark);
         return builder;
     }
 
-    /** One living process. */
     record Found(long pid, String line) {
         @Override
         public String toString() {
@@ -37,7 +33,7 @@ final class Processes implements AutoCloseable {
         }
     }
 
-    /** The living ones, those whose environment has this text, too. */
+    /** Returns the live tracked processes whose environment has all of these entries. */
     List<Found> alive(String... texts) {
         List<Found> found = new ArrayList<>();
         try (DirectoryStream<Path> all = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {
@@ -60,7 +56,7 @@ final class Processes implements AutoCloseable {
                         found.add(new Found(pid, line));
                     }
                 } catch (IOException e) {
-                    // It has ended.
+                    // The process has exited.
                 }
             }
         } catch (IOException e) {

@@ -27,7 +27,8 @@ class ReadRetriesTest extends CommandTest {
         long start = System.nanoTime();
         try (RedisServer server = new RedisServer();
                 TcpProxy proxy = new TcpProxy(server.port())) {
-            // Only observes the requests: the reset of a matching one would fail the read without a timeout.
+            // This only observes the requests. Returning true would reset the connection and fail the read without a
+            // timeout.
             proxy.loseReplyTo(request -> {
                 if (request.contains(NAME) && reads.incrementAndGet() <= lost) {
                     proxy.dropSilently(start);

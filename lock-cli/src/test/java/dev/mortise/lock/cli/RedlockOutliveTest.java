@@ -52,7 +52,7 @@ class RedlockOutliveTest extends Outliving {
         servers.subList(0, 3).forEach(server -> server.signal("CONT"));
     }
 
-    /** Two of five are gone: it works as if nothing had happened. */
+    /** The lock works with two of five servers down. */
     @Test
     void aMinorityIsGone() throws Exception {
         servers.get(1).kill();
@@ -79,7 +79,7 @@ class RedlockOutliveTest extends Outliving {
                 .until(() -> next().exit() == 0 && restarted.ask("HGET", "mortise:redlock", "run") != null);
     }
 
-    /** Three of five are gone: one line with each of them, and nothing has run. */
+    /** With three of five servers down, one error line names them all, and the command does not run. */
     @Test
     void noMajority() throws Exception {
         servers.subList(0, 3).forEach(RedisServer::kill);

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What `mortise run` gives its command, and what it makes of the command's end. */
+/** Tests what {@code mortise run} passes to its command, and how it handles the command's exit. */
 @Execution(ExecutionMode.CONCURRENT)
 @RealTime
 class RunTest {
@@ -49,7 +49,7 @@ class RunTest {
         assertThat(status.out()).contains("is free");
     }
 
-    /** The command knows its lock, its token and its store; the next token is larger. */
+    /** The command receives the lock's name, token and store. The next run's token is larger. */
     @Test
     @Slow("argument and exit code handling; starts a JVM per input")
     void whatTheCommandGets() throws Exception {
@@ -70,12 +70,12 @@ class RunTest {
         assertFree("demo");
     }
 
-    /** Arguments and names arrive byte by byte, in the locale of a cron job, too. */
+    /** Arguments and names arrive unchanged, even in cron's ASCII locale. */
     @ParameterizedTest
     @CsvSource({"C", "C.UTF-8"})
     @Slow("argument and exit code handling; starts a JVM per input")
     void bytes(String locale) throws Exception {
-        // Not through Java, which can not say all of them.
+        // A shell builds the arguments, because Java cannot pass all of these bytes.
         List<String> words = new ArrayList<>(List.of(
                 "sh",
                 "-c",
@@ -89,7 +89,7 @@ class RunTest {
         assertThat(run.exit()).as(run.err()).isZero();
         assertThat(new String(run.outBytes(), StandardCharsets.ISO_8859_1))
                 .isEqualTo("gr\u00c3\u00b6\\|a\u00ff\u00c3\u00bc\\012||two\nlines\n|*|\\0303|");
-        // The same name everywhere.
+        // The name selects the same lock in another locale.
         ProcessBuilder other = Mortise.builder(processes, folder, "status", "gr\u00f6\\");
         other.environment().put("LC_ALL", "C.UTF-8");
         Mortise status = Mortise.start(folder, other);
@@ -133,7 +133,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** Who does not get the lock in time leaves nothing behind, and says so as flock does. */
+    /** A waiter that times out leaves no claim, and exits with flock's code. */
     @Test
     void conflict() throws Exception {
         Mortise holder = mortise("run", "x", "--", "sh", "-c", "echo in; sleep 100");
@@ -153,7 +153,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** INT, TERM and HUP reach the command as what they are, and the exit code is what the command makes of it. */
+    /** INT, TERM and HUP reach the command unchanged, and the command decides the exit code. */
     @ParameterizedTest
     @CsvSource({"INT, 41", "TERM, 42", "HUP, 43"})
     void signals(String signal, int code) throws Exception {
@@ -171,7 +171,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** A command that goes on after a signal is waited for, and hears the second one, too. */
+    /** Mortise keeps waiting for a command that survives a signal, and forwards the next signal too. */
     @Test
     void twoSignals() throws Exception {
         Mortise run = mortise(
@@ -189,7 +189,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** A signal while it waits ends the wait, and leaves nothing acquired. */
+    /** A signal during the wait ends the wait and leaves no lock held. */
     @ParameterizedTest
     @CsvSource({"INT, 130", "TERM, 143", "HUP, 129"})
     void signalWhileWaiting(String signal, int code) throws Exception {
@@ -211,7 +211,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** A signal that was ignored from the start stays so, for the command, too. */
+    /** A signal that was ignored at startup stays ignored, also by the command. */
     @Test
     void ignoredSignalsStayIgnored() throws Exception {
         List<String> words = new ArrayList<>(List.of("nohup"));
@@ -223,7 +223,7 @@ class RunTest {
         assertThat(run.out()).contains("out");
     }
 
-    /** What the command leaves running is ended before the lock is given back, if it does not listen, too. */
+    /** Processes that the command leaves behind are killed before the release, even if they ignore TERM. */
     @Test
     void leftovers() throws Exception {
         Mortise run = mortise(
@@ -241,7 +241,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** In the foreground the command stays in our session and group, and its code is passed on as well. */
+    /** In the foreground, the command stays in mortise's session and group, and its exit code is passed on. */
     @Test
     void foreground() throws Exception {
         Mortise run = mortise(
@@ -259,7 +259,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** TERM is passed on in the foreground, and ends nothing but the command. */
+    /** In the foreground, TERM is forwarded only to the command. */
     @Test
     void foregroundTerm() throws Exception {
         Mortise run = mortise(
@@ -276,7 +276,7 @@ class RunTest {
         assertFree("x");
     }
 
-    /** One name, many commands: never two at a time, and each with a larger token than the one before. */
+    /** Commands under one name never overlap, and their tokens increase. */
     @Test
     void oneAfterTheOther() throws Exception {
         Path log = folder.resolve("log");
@@ -306,7 +306,7 @@ class RunTest {
         }
     }
 
-    /** Commands inherit what is not ours: standard input, and their environment. */
+    /** The command inherits standard input and the environment. */
     @Test
     void inherits() throws Exception {
         Path input = Files.writeString(folder.resolve("input"), "hello\n");

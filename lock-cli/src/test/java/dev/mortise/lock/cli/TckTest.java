@@ -48,7 +48,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 
-/** {@code mortise tck}, on stores that others use. */
+/** Tests {@code mortise tck} on stores that hold other applications' data. */
 @Execution(ExecutionMode.CONCURRENT)
 @RealTime
 class TckTest {
@@ -83,7 +83,7 @@ class TckTest {
         });
     }
 
-    /** All keys but those of the kit, with what is in them. */
+    /** Returns the contents of all keys that are not the kit's. */
     private static Map<String, Object> others(RedisServer server) {
         Map<String, Object> all = new TreeMap<>();
         for (String key : keys(server)) {
@@ -110,7 +110,7 @@ class TckTest {
         }
     }
 
-    /** A Redis that others use, with a password: all rules hold, nobody's key is touched, and the password is nowhere. */
+    /** All rules hold on a shared Redis, other keys are unchanged, and no output shows the password. */
     @Test
     @Slow("a second run of the kit on this store")
     void redisInUse() throws Exception {
@@ -131,7 +131,7 @@ class TckTest {
                     try {
                         commands.add(Files.readString(Path.of("/proc/" + p.pid() + "/cmdline")));
                     } catch (IOException e) {
-                        // It has ended.
+                        // The process has exited.
                     }
                 });
                 TimeUnit.MILLISECONDS.sleep(100);
@@ -189,7 +189,7 @@ class TckTest {
         }
     }
 
-    /** Ctrl-C ends the run; what it has locked by then is released. */
+    /** Ctrl-C ends the run and releases its locks. */
     @Test
     void interrupted() throws Exception {
         try (RedisServer server = new RedisServer("--appendonly", "no", "--save", "")) {
@@ -206,16 +206,16 @@ class TckTest {
         }
     }
 
-    /** A holder that comes late with its write, and one that is killed with its lock. */
+    /** A scenario with a paused holder that writes late, and a holder that is killed. */
     private static final String LATE = "acquire 0 a; read 0 a; stop 0 1200; acquire 1 a 2500; write 1 a; release 1 a;"
             + " write 0 a; acquire 2 a; kill 2; acquire 1 a 2500";
 
-    /** One after the other, for stores whose leases last longer. */
+    /** A scenario without expiry, for stores with a long minimum lease. */
     private static final String TURNS =
             "acquire 0 a; read 0 a; acquire 1 a 300; release 0 a; acquire 1 a; read 1 a; write 1 a";
 
     private static void assertHolds(Mortise run) throws Exception {
-        // A dozen JVMs are started, which takes its time on a busy machine.
+        // The run starts a dozen JVMs, which is slow on a busy machine.
         assertThat(run.process.waitFor(5, TimeUnit.MINUTES))
                 .as("ended; said: " + run.err())
                 .isTrue();
@@ -227,18 +227,18 @@ class TckTest {
         assertThat(run.err()).contains("rule 5.6 holds").doesNotContain(SECRET);
     }
 
-    /** An etcd that others use: nothing of the kit is left, and of theirs nothing is changed. */
+    /** On a shared etcd, the kit leaves no keys and changes no others. */
     @Test
     @Slow("a second run of the kit on this store")
     void etcdInUse() throws Exception {
         try (EtcdServer server = new EtcdServer()) {
             server.ctl("put", "somebody", "theirs");
             String before = server.ctl("get", "somebody", "-w", "json");
-            // Without processes, each of which would need its connection within a quarter of a second.
+            // Client processes are off, because each would have to connect within 250 ms.
             assertHolds(start("etcd://127.0.0.1:" + server.port(), "--replay", TURNS, "--no-processes"));
             assertThat(version(server.ctl("get", "somebody", "-w", "json"))).isEqualTo(version(before));
             assertThat(server.ctl("get", "", "--prefix", "--keys-only").strip()).isEqualTo("somebody");
-            // Those that are not revoked end by themselves.
+            // The etcd leases that were not revoked expire.
             await().atMost(Mortise.LONG).until(() -> server.leases() == 0);
         }
     }
@@ -247,7 +247,7 @@ class TckTest {
         return json.substring(json.indexOf("\"kvs\""));
     }
 
-    /** A ZooKeeper that others use: of the kit's are containers left, which the servers remove. */
+    /** On a shared ZooKeeper, the kit leaves only container nodes, which the servers remove. */
     @Test
     @Slow("a second run of the kit on this store")
     void zooKeeperInUse() throws Exception {
@@ -258,7 +258,7 @@ class TckTest {
             Stat before = admin.exists("/somebody", false);
             assertHolds(start("zookeeper://" + server.connectString(), "--replay", TURNS));
             assertThat(admin.exists("/somebody", false)).isEqualTo(before);
-            // Nobody's node is left that ends with its session: no claim, and no place in a queue.
+            // No ephemeral node remains, so there is no claim or queue entry.
             assertThat(server.ask("dump")).contains("Sessions with Ephemerals (0)");
         }
     }
@@ -275,8 +275,8 @@ class TckTest {
     }
 
     /**
-     * A PostgreSQL that others use, which protects what is locked as well: whoever comes late is turned away by its fence. The
-     * tables for that are gone at the end, after a signal too, and of the kit are rows left that nobody owns.
+     * A shared PostgreSQL is both the store and the protected resource, and its fence rejects late writes. The fence's
+     * tables are dropped even after a signal, and the kit leaves only rows without an owner.
      */
     @Test
     @Slow("a second run of the kit on this store")
@@ -294,7 +294,7 @@ class TckTest {
             List<String> before = query(server, others);
             assertThat(before.get(0)).contains("theirs");
 
-            // Without a password, which takes a cold JVM on a busy machine longer to show than a process may.
+            // This user needs no password, because SCRAM in a new JVM can exceed a client process's timeout.
             assertHolds(tck("test", server, "--replay", LATE));
             assertThat(Files.readString(report().resolve("report.json")))
                     .contains("a table in " + server.url("app") + ", behind JdbcFence");
@@ -310,7 +310,7 @@ class TckTest {
             assertPostgresIsLeft(server, schemas);
             assertThat(query(server, others)).isEqualTo(before);
 
-            // Who may not make them is told so, and nothing has begun.
+            // A user who may not create the tables gets an error before the run starts.
             Mortise poor = tck("poor", server);
             assertThat(poor.exit()).as(poor.err()).isEqualTo(69);
             assertThat(poor.err())
@@ -341,7 +341,7 @@ class TckTest {
         return as(user, words.toArray(new String[0]));
     }
 
-    /** Wrong: says of every release that it has ended something. */
+    /** A wrong backend whose release always returns true. */
     public static final class Boasting implements BackendProvider {
         private static final InMemoryBackend MEMORY = new InMemoryBackend();
 
@@ -392,7 +392,7 @@ class TckTest {
         }
     }
 
-    /** A broken rule is told with all that there is to know, and is the exit code. */
+    /** A broken rule is printed with its details and sets the exit code. */
     @Test
     @Slow("report wording")
     void broken() throws Exception {
@@ -423,7 +423,7 @@ class TckTest {
         assertThat(Files.readString(report().resolve("report.json"))).contains("\"verdict\": \"failed\"");
     }
 
-    /** What cannot be run says why in one line, and leaves no report. */
+    /** A run that cannot start prints one error line and writes no report. */
     @Test
     void refusals() throws Exception {
         assertRefused(64, "mortise tck URI");

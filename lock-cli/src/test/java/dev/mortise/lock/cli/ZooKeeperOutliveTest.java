@@ -24,15 +24,15 @@ class ZooKeeperOutliveTest extends Outliving {
         return List.of("--store", "zookeeper://127.0.0.1:" + server.port());
     }
 
-    /** Two leases and a half, by its declaration: a session is twice as long as the leases in it. */
+    /** The declared bound is two and a half leases, because a session lasts twice as long as its leases. */
     @Override
     int freedWithin() {
         return 5 * LEASE / 2 + 2;
     }
 
     /**
-     * ZooKeeper's client rests for up to a second before it connects again and hears that its session has ended; the release may not
-     * be acknowledged by then, which is said.
+     * ZooKeeper's client waits up to a second before it reconnects and learns that its session expired. Mortise may
+     * therefore also report an unacknowledged release.
      */
     @Override
     void assertSaysNoMore(String err) {
@@ -41,7 +41,7 @@ class ZooKeeperOutliveTest extends Outliving {
         }
     }
 
-    /** Its client waits for the end of its session too, for at most the call timeout, a quarter of the lease. */
+    /** The client also waits up to a call timeout, a quarter of the lease, to close its session. */
     @Override
     int endedWithin() {
         return super.endedWithin() + LEASE / 4 + 1;

@@ -1,2 +1,2 @@
-/** Tests with real processes: guardians, commands, and {@code mortise} itself as a program. */
+/** Tests that run {@code mortise}, its guardian and commands as real processes. */
 package dev.mortise.lock.cli;
