@@ -40,7 +40,7 @@
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- The limit on test JVMs for the whole build, which tests one module at a time. More starve timeouts on two cores. -->
+    <!-- The limit on test JVMs for the whole build, which tests one module at a time. More cause timeouts on two cores. -->
     <mortise.forks>3</mortise.forks>
     <!-- Generated cases per run of the kit. The thorough profile has the kit's full counts. -->
     <mortise.tck.scenarios>40</mortise.tck.scenarios>
@@ -50,7 +50,7 @@
     <!-- Every jar entry gets this time, so that the same sources give the same bytes. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
 
-    <!-- The newest that run on JDK 17: 2.43.0 of error-prone needs 21. -->
+    <!-- The newest versions that run on JDK 17. Error Prone 2.43.0 needs JDK 21. -->
     <error-prone.version>2.42.0</error-prone.version>
     <nullaway.version>0.13.1</nullaway.version>
     <palantir-java-format.version>2.103.0</palantir-java-format.version>
@@ -70,9 +70,9 @@
 
     <mortise.lint.fork>true</mortise.lint.fork>
     <mortise.lint.main>-Xplugin:ErrorProne -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=dev.mortise -XepOpt:NullAway:JSpecifyMode=true</mortise.lint.main>
-    <!-- Errors only: the warnings take as long as the compilation. -->
+    <!-- Tests get only the error checks, because the warnings take as long as the compilation. -->
     <mortise.lint.test>-Xplugin:ErrorProne -XepDisableAllWarnings -Xep:NullAway:OFF</mortise.lint.test>
-    <!-- What JDK 17 does not know and would refuse to switch off. -->
+    <!-- Lint categories that JDK 17 does not know, and would reject. -->
     <lint.since-21/>
 
     <!-- A module that is not published needs no Javadoc. -->
@@ -173,7 +173,7 @@
         <artifactId>postgresql</artifactId>
         <version>42.7.13</version>
         <exclusions>
-          <!-- Annotations for a compiler that nobody here runs. -->
+          <!-- Unused annotations. -->
           <exclusion>
             <groupId>org.checkerframework</groupId>
             <artifactId>checker-qual</artifactId>
@@ -230,7 +230,7 @@
         <artifactId>c3p0</artifactId>
         <version>0.11.2</version>
       </dependency>
-      <!-- Redisson and etcd's client bring different ones, which Maven would mix. -->
+      <!-- Redisson and jetcd depend on different Netty versions, which Maven would mix. -->
       <dependency>
         <groupId>io.netty</groupId>
         <artifactId>netty-bom</artifactId>
@@ -253,7 +253,7 @@
         <artifactId>redisson</artifactId>
         <version>4.7.0</version>
       </dependency>
-      <!-- etcd's client and what it stands on bring several versions of these. -->
+      <!-- jetcd and its dependencies bring several versions of these. -->
       <dependency>
         <groupId>io.grpc</groupId>
         <artifactId>grpc-bom</artifactId>
@@ -280,7 +280,7 @@
             <groupId>ch.qos.logback</groupId>
             <artifactId>*</artifactId>
           </exclusion>
-          <!-- Native code for one kind of machine; Java's own does. -->
+          <!-- Platform-specific native code. The JDK's implementation is enough. -->
           <exclusion>
             <groupId>io.netty</groupId>
             <artifactId>netty-transport-native-epoll</artifactId>
@@ -296,7 +296,7 @@
         <artifactId>curator-framework</artifactId>
         <version>5.9.0</version>
         <exclusions>
-          <!-- Of a later version than the one above, whose own POM is not to be had everywhere. -->
+          <!-- Curator's ZooKeeper is newer than the version above, and not every repository has its POM. -->
           <exclusion>
             <groupId>org.apache.zookeeper</groupId>
             <artifactId>zookeeper</artifactId>
@@ -325,7 +325,7 @@
           </exclusion>
         </exclusions>
       </dependency>
-      <!-- Of tests alone: for the servers of ZooKeeper. -->
+      <!-- Tests only: for the ZooKeeper server. -->
       <dependency>
         <groupId>io.dropwizard.metrics</groupId>
         <artifactId>metrics-core</artifactId>
@@ -346,7 +346,7 @@
         <artifactId>picocli</artifactId>
         <version>4.7.7</version>
       </dependency>
-      <!-- Reports: of the kit and of the bench. The first is Jedis's too. -->
+      <!-- For the reports of the kit and the benchmark. Jedis also uses the first. -->
       <dependency>
         <groupId>com.google.code.gson</groupId>
         <artifactId>gson</artifactId>
@@ -357,7 +357,7 @@
         <artifactId>jmustache</artifactId>
         <version>1.16</version>
       </dependency>
-      <!-- Of the bench alone: what it measures with, and the peers. -->
+      <!-- Benchmark only: its histograms, and the peers. -->
       <dependency>
         <groupId>org.hdrhistogram</groupId>
         <artifactId>HdrHistogram</artifactId>
@@ -397,7 +397,7 @@
   </dependencyManagement>
 
   <dependencies>
-    <!-- Annotations only: read by the compiler and by tools, needed by nobody at run time. -->
+    <!-- Annotations for the compiler and tools. They are not needed at run time. -->
     <dependency>
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
@@ -452,7 +452,7 @@
             <proc>none</proc>
             <showWarnings>true</showWarnings>
             <compilerArgs>
-              <!-- "a" + b is a StringBuilder: the JVM assembles the other kind at each start, 30 ms of ./mortise. -->
+              <!-- Concatenates with StringBuilder, because linking invokedynamic adds 30 ms to each start of ./mortise. -->
               <arg>-XDstringConcat=inline</arg>
             </compilerArgs>
           </configuration>
@@ -460,7 +460,7 @@
             <execution>
               <id>default-testCompile</id>
               <configuration>
-                <!-- Tests see everything, as on the class path that surefire runs them on. -->
+                <!-- Tests compile on the class path, on which Surefire also runs them. -->
                 <useModulePath>false</useModulePath>
               </configuration>
             </execution>
@@ -475,11 +475,11 @@
             <useModulePath>false</useModulePath>
             <trimStackTrace>false</trimStackTrace>
             <forkCount>${mortise.forks}</forkCount>
-            <!-- Kits and whatever else takes long have names late in the alphabet; begun last, they would end alone. -->
+            <!-- The slowest tests have names late in the alphabet. They start first, so that they do not finish alone. -->
             <runOrder>reversealphabetical</runOrder>
-            <!-- They live for a few minutes, and wait: without C2 all of lock-api's tests take half the time of the cores. -->
+            <!-- Test JVMs are short-lived and mostly wait. Without C2, lock-api's tests use half the CPU time. -->
             <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${argLine}</argLine>
-            <!-- A hung test ends here, with a red build, and not with the machine that ran it. -->
+            <!-- A hung test fails the build after this time. -->
             <forkedProcessTimeoutInSeconds>2400</forkedProcessTimeoutInSeconds>
             <systemPropertyVariables>
               <mortise.tck.scenarios>${mortise.tck.scenarios}</mortise.tck.scenarios>
@@ -492,7 +492,7 @@
               <include>**/*Properties.java</include>
             </includes>
             <properties>
-              <!-- Tests run two at a time in classes that ask for it (@Execution), and in no others. -->
+              <!-- Only classes with @Execution run two tests at a time. -->
               <configurationParameters>
                 jqwik.database = ${project.build.directory}/jqwik-database
                 jqwik.reporting.onlyfailures = true
@@ -576,7 +576,7 @@
         </property>
       </activation>
       <modules>
-        <!-- It starts its servers with the test jars, which a quick build does not make. -->
+        <!-- The benchmark starts its servers from the test jars, which a quick build omits. -->
         <module>lock-bench</module>
       </modules>
       <dependencies>
@@ -607,17 +607,17 @@
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
-              <!-- error-prone reads javac's internals: a compiler of its own gets the ten options, Maven does not. -->
+              <!-- Error Prone reads javac's internals. A forked compiler gets the JVM options for that without changing Maven's. -->
               <fork>${mortise.lint.fork}</fork>
               <executable>${java.home}/bin/javac</executable>
               <compilerArgs combine.children="append">
-                <!-- Not: what a try body does not name is often a lease; exceptions are not for serialization. -->
+                <!-- -try is off because a try body often does not name its lease, and -serial because exceptions are not serialized. -->
                 <arg>-Xlint:all,-classfile,-exports,-options,-processing,-requires-automatic,-requires-transitive-automatic,-serial,-try${lint.since-21}</arg>
                 <arg>-Werror</arg>
                 <arg>-XDcompilePolicy=simple</arg>
                 <arg>--should-stop=ifError=FLOW</arg>
                 <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
-                <!-- A compiler that lives for half a minute: what C2 would gain, it costs three times over. -->
+                <!-- The compiler's JVM is too short-lived to benefit from C2. -->
                 <arg>-J-XX:TieredStopAtLevel=1</arg>
                 <arg>-J-XX:+UseSerialGC</arg>
                 <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
@@ -680,8 +680,8 @@
       </build>
     </profile>
     <profile>
-      <!-- How ./mortise builds what it runs: no tests, no checks, few downloads; and in a folder of its own, because
-           a compiler that finds its work done would not check it. -->
+      <!-- The build of ./mortise: no tests, no checks and few downloads. It has its own output folder, because Maven
+           would not lint classes that it finds already compiled. -->
       <id>quick</id>
       <activation>
         <property>
@@ -705,7 +705,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- `-Dmortise.only=lock-jdbc` (what `./verify lock-jdbc` says): the other modules are built, not tested. -->
+      <!-- `./verify lock-jdbc` passes `-Dmortise.only=lock-jdbc`. Other modules are built but not tested. -->
       <id>only-one-module</id>
       <activation>
         <property>
@@ -732,7 +732,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- What is published. Use it with -Dmortise.quick, under which no test jars are built. -->
+      <!-- The published artifacts. Use it with -Dmortise.quick, which builds no test jars. -->
       <id>release</id>
       <build>
         <plugins>
@@ -781,7 +781,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- These warn when a driver loads its native library, unless told that it may. -->
+      <!-- These JDKs warn when a driver loads its native library, unless native access is enabled. -->
       <id>native-access</id>
       <activation>
         <jdk>[22,)</jdk>

@@ -4,7 +4,7 @@
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- No parent: whoever imports this would import the parent's test libraries too. -->
+  <!-- The BOM has no parent, because importers would also get the parent's test libraries. -->
   <groupId>dev.mortise</groupId>
   <artifactId>mortise-bom</artifactId>
   <version>0.1.0-SNAPSHOT</version>
@@ -108,7 +108,7 @@
           <version>3.21.0</version>
         </plugin>
         <plugin>
-          <!-- Nothing to format here; named so that `mvn spotless:apply` at the root knows what it is. -->
+          <!-- Declared only so that `mvn spotless:apply` at the root can resolve the plugin for this module. -->
           <groupId>com.diffplug.spotless</groupId>
           <artifactId>spotless-maven-plugin</artifactId>
           <version>3.11.0</version>

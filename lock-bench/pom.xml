@@ -21,7 +21,7 @@
 
   <dependencyManagement>
     <dependencies>
-      <!-- The peers bring different ones. -->
+      <!-- The peers depend on different versions of these. -->
       <dependency>
         <groupId>org.springframework.data</groupId>
         <artifactId>spring-data-redis</artifactId>
@@ -70,7 +70,7 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-jdbc</artifactId>
     </dependency>
-    <!-- The servers. There are no such jars under -Dmortise.quick, which never builds this module. -->
+    <!-- Test servers. -Dmortise.quick builds no test jars, and so skips this module. -->
     <dependency>
       <groupId>dev.mortise</groupId>
       <artifactId>lock-api</artifactId>
@@ -96,7 +96,7 @@
       <artifactId>lock-jdbc</artifactId>
       <type>test-jar</type>
     </dependency>
-    <!-- With which the servers are stopped. -->
+    <!-- The test servers use this to signal their processes. -->
     <dependency>
       <groupId>dev.mortise</groupId>
       <artifactId>lock-tck</artifactId>
@@ -134,7 +134,7 @@
       <groupId>com.samskivert</groupId>
       <artifactId>jmustache</artifactId>
     </dependency>
-    <!-- What a server of ZooKeeper expects on its class path. -->
+    <!-- The ZooKeeper server needs these on its class path. -->
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>
       <artifactId>metrics-core</artifactId>

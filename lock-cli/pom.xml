@@ -15,7 +15,7 @@
   <description>mortise: run a command while holding a lock.</description>
 
   <properties>
-    <!-- Not `release`, under which the option below does nothing. -->
+    <!-- `release` is off, because it disables -XDignore.symbol.file below. -->
     <maven.compiler.release/>
     <maven.compiler.source>17</maven.compiler.source>
     <maven.compiler.target>17</maven.compiler.target>
@@ -30,7 +30,7 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-jdbc</artifactId>
     </dependency>
-    <!-- Behind it: the default store is so found without loading these. -->
+    <!-- These follow lock-jdbc, so that the default store is found without loading them. -->
     <dependency>
       <groupId>dev.mortise</groupId>
       <artifactId>lock-redis</artifactId>
@@ -47,7 +47,7 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-zookeeper</artifactId>
     </dependency>
-    <!-- Those that lock-jdbc leaves to its user. -->
+    <!-- Drivers that are optional in lock-jdbc. -->
     <dependency>
       <groupId>org.mariadb.jdbc</groupId>
       <artifactId>mariadb-java-client</artifactId>
@@ -63,7 +63,7 @@
       <artifactId>h2</artifactId>
       <scope>runtime</scope>
     </dependency>
-    <!-- The drivers would say on standard error that they have nowhere to log to. -->
+    <!-- Without a logging provider, SLF4J prints a warning on standard error. -->
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
@@ -77,7 +77,7 @@
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
     </dependency>
-    <!-- For `mortise tck`, which runs no tests of JUnit; and, in tests, for the network between the members of a cluster. -->
+    <!-- For `mortise tck`, which does not use JUnit, and for the proxies between cluster members in tests. -->
     <dependency>
       <groupId>dev.mortise</groupId>
       <artifactId>lock-tck</artifactId>
@@ -98,10 +98,10 @@
         <configuration>
           <!-- Maven's own JVM ignores the option below. -->
           <fork>true</fork>
-          <!-- Without `release`, the plugin fails to create that class and prints a stack trace. -->
+          <!-- Without `release`, the plugin fails to create package-info.class and prints a stack trace. -->
           <createMissingPackageInfoClass>false</createMissingPackageInfoClass>
           <compilerArgs combine.children="append">
-            <!-- Or sun.misc.Signal, which alone tells INT from TERM, is a warning that nothing else silences. -->
+            <!-- Silences the warning about sun.misc.Signal, the only API that tells INT from TERM. -->
             <arg>-XDignore.symbol.file</arg>
           </compilerArgs>
         </configuration>
@@ -120,7 +120,7 @@
             <manifestEntries>
               <Java-Version>17</Java-Version>
               <Automatic-Module-Name>dev.mortise.lock.cli</Automatic-Module-Name>
-              <!-- JDK 24 and later warn when the driver loads its native library, unless told that it may. -->
+              <!-- Without this, JDK 24 and later warn when the SQLite driver loads its native library. -->
               <Enable-Native-Access>ALL-UNNAMED</Enable-Native-Access>
             </manifestEntries>
           </archive>
@@ -131,7 +131,7 @@
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
           <execution>
-            <!-- target/mortise/lib: what ./mortise runs, under names without versions, as the manifest has them. -->
+            <!-- Copies the jars that ./mortise runs to target/mortise/lib, without versions, as the manifest names them. -->
             <id>lib</id>
             <phase>package</phase>
             <goals>
@@ -213,7 +213,7 @@
           <type>test-jar</type>
           <scope>test</scope>
         </dependency>
-        <!-- For the servers of ZooKeeper. -->
+        <!-- For the ZooKeeper server. -->
         <dependency>
           <groupId>io.dropwizard.metrics</groupId>
           <artifactId>metrics-core</artifactId>
@@ -229,7 +229,7 @@
     <profile>
       <id>release</id>
       <properties>
-        <!-- It has no public class. -->
+        <!-- The command line has no API. -->
         <mortise.skip-javadoc>true</mortise.skip-javadoc>
       </properties>
       <build>

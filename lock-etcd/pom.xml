@@ -40,7 +40,7 @@
       <groupId>io.netty</groupId>
       <artifactId>netty-codec-http3</artifactId>
       <exclusions>
-        <!-- As Vert.x excludes it: native code that nothing here uses. -->
+        <!-- Unused native code, which Vert.x excludes too. -->
         <exclusion>
           <groupId>io.netty</groupId>
           <artifactId>netty-codec-native-quic</artifactId>
@@ -95,7 +95,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The servers of etcd that the tests of other modules start too. -->
+            <!-- The etcd test servers, which other modules use too. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

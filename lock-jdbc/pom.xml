@@ -27,7 +27,7 @@
       <groupId>org.xerial</groupId>
       <artifactId>sqlite-jdbc</artifactId>
     </dependency>
-    <!-- Behind SQLite's, which is so found without loading this one. -->
+    <!-- This driver follows SQLite's, so that SQLite is found without loading it. -->
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
@@ -36,7 +36,7 @@
       <groupId>com.zaxxer</groupId>
       <artifactId>HikariCP</artifactId>
     </dependency>
-    <!-- Brought by those who use these databases. -->
+    <!-- Users of these databases add the drivers themselves. -->
     <dependency>
       <groupId>org.mariadb.jdbc</groupId>
       <artifactId>mariadb-java-client</artifactId>
@@ -61,7 +61,7 @@
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution>
-            <!-- The servers that the tests of other modules start too. -->
+            <!-- The database test servers, which other modules use too. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

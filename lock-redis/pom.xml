@@ -39,7 +39,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The servers of Redis that the tests of other modules start too. -->
+            <!-- The Redis test servers, which other modules use too. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

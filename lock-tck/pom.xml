@@ -19,7 +19,7 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-api</artifactId>
     </dependency>
-    <!-- The report. -->
+    <!-- For the report. -->
     <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
@@ -28,7 +28,7 @@
       <groupId>com.samskivert</groupId>
       <artifactId>jmustache</artifactId>
     </dependency>
-    <!-- Not in test scope: authors extend our class in their tests. -->
+    <!-- These are not in test scope, because authors extend LockTck in their tests. -->
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>

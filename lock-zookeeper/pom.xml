@@ -23,7 +23,7 @@
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper</artifactId>
     </dependency>
-    <!-- For those who have a CuratorFramework already: ZooKeeperLocks. -->
+    <!-- ZooKeeperLocks accepts the application's CuratorFramework. -->
     <dependency>
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-framework</artifactId>
@@ -33,7 +33,7 @@
       <groupId>io.netty</groupId>
       <artifactId>netty-handler</artifactId>
     </dependency>
-    <!-- ZooKeeper asks whether epoll is there, by these classes; without the native part it is not, and need not be. -->
+    <!-- ZooKeeper loads these classes to detect epoll. Without the native library it uses NIO. -->
     <dependency>
       <groupId>io.netty</groupId>
       <artifactId>netty-transport-classes-epoll</artifactId>
@@ -55,7 +55,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The servers of ZooKeeper that the tests of other modules start too. -->
+            <!-- The ZooKeeper test servers, which other modules use too. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>
@@ -92,7 +92,7 @@
           <artifactId>lock-tck</artifactId>
           <scope>test</scope>
         </dependency>
-        <!-- What a server of ZooKeeper expects on its class path, and its POM does not bring. -->
+        <!-- The ZooKeeper server needs these, and its POM does not bring them. -->
         <dependency>
           <groupId>io.dropwizard.metrics</groupId>
           <artifactId>metrics-core</artifactId>

@@ -4,7 +4,7 @@
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- No parent: this folder can be copied out, and stands alone. -->
+  <!-- There is no parent, so that this folder can be copied as a standalone project. -->
   <groupId>org.example</groupId>
   <artifactId>lock-hazelcast</artifactId>
   <version>1.0.0-SNAPSHOT</version>
@@ -25,7 +25,7 @@
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
-    <!-- For the JVM of the tests, which mostly waits: what the second compiler would gain, it costs several times over. -->
+    <!-- The test JVM mostly waits, so the optimising JIT compiler costs more than it gains. -->
     <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
   </properties>
 
@@ -42,7 +42,7 @@
       <version>5.7.0</version>
     </dependency>
     <dependency>
-      <!-- The kit; it brings JUnit. -->
+      <!-- The kit, which includes JUnit. -->
       <groupId>dev.mortise</groupId>
       <artifactId>lock-tck</artifactId>
       <version>${mortise.version}</version>
@@ -68,7 +68,7 @@
         <version>3.6.1</version>
         <configuration>
           <systemPropertyVariables>
-            <!-- Its clients tell of every connection, and the kit breaks many. -->
+            <!-- Hazelcast's clients log every connection, and the kit breaks many. -->
             <hazelcast.logging.type>none</hazelcast.logging.type>
           </systemPropertyVariables>
         </configuration>
