@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect.RenewalResult;
@@ -134,9 +135,10 @@ final class AdvisoryAcquisition {
         if (!claims.tryAdmit(state)) {
             return rows.acquire(claim, Duration.ofNanos(Math.max(0, patienceEnd.left())));
         }
-        long delay = AdvisorySessions.FIRST_DELAY;
+        Backoff backoff = AdvisorySessions.backoff();
         SQLException busy = null;
         while (true) {
+            long delay;
             AdvisorySession session = null;
             try {
                 sessions.requireOpen(operation);
@@ -153,6 +155,7 @@ final class AdvisoryAcquisition {
                 if (dialect.errors().isBroken(e)) {
                     sessions.discardIdle();
                 }
+                delay = backoff.next();
                 boolean inTime =
                         end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2) + delay;
                 if (!dialect.errors().isBusy(e) || !inTime) {
@@ -173,7 +176,6 @@ final class AdvisoryAcquisition {
             }
             System.getLogger(AdvisoryAcquisition.class.getName()).log(System.Logger.Level.DEBUG, operation, busy);
             TimeUnit.NANOSECONDS.sleep(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
-            delay = Math.min(2 * delay, AdvisorySessions.LONGEST_DELAY);
         }
     }
 

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
@@ -146,7 +147,7 @@ final class AdvisoryRenewalBatch {
         long lease = Math.max(1, grant.lease().toMillis());
         SQLException last = null;
         int silent = 0;
-        long delay = AdvisorySessions.FIRST_DELAY;
+        Backoff backoff = AdvisorySessions.backoff();
         do {
             AdvisorySession session = state.session();
             boolean own = session != null;
@@ -193,8 +194,7 @@ final class AdvisoryRenewalBatch {
             } finally {
                 state.setBusySession(null);
             }
-            end.pauseUninterruptibly(delay);
-            delay = Math.min(2 * delay, AdvisorySessions.LONGEST_DELAY);
+            end.pauseUninterruptibly(backoff.next());
         } while (end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2));
         if (last != null) {
             throw Failures.of(dialect, operation, last, true);

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
@@ -30,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class AdvisorySessions implements SessionSource {
     static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
-    static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(200);
 
     /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
     private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
@@ -217,5 +218,10 @@ final class AdvisorySessions implements SessionSource {
         all.values().forEach(AdvisorySession::abort);
         all.clear();
         threads.shutdown();
+    }
+
+    /** Returns the delays between retries of one call. */
+    static Backoff backoff() {
+        return new Backoff(FIRST_DELAY, LONGEST_DELAY);
     }
 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
@@ -127,7 +128,7 @@ public final class TableConnections {
      */
     public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP;
-        long openingSleep = FIRST_OPENING_SLEEP;
+        Backoff opening = new Backoff(FIRST_OPENING_SLEEP, LONGEST_OPENING_SLEEP);
         for (boolean first = true; ; first = false) {
             if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
                 throw closed
@@ -150,7 +151,7 @@ public final class TableConnections {
             } finally {
                 call.lane.turns.release();
             }
-            long delay = busy.opening ? openingSleep : sleep;
+            long delay = busy.opening ? opening.next() : sleep;
             // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
             long least = Math.min(
                     dialect.errors().minRetryNanos(), context.callTimeout().toNanos() / 2);
@@ -158,9 +159,7 @@ public final class TableConnections {
                 throw Failures.of(dialect, operation, busy.cause, false);
             }
             call.deadline.pause(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
-            if (busy.opening) {
-                openingSleep = Math.min(openingSleep * 2, LONGEST_OPENING_SLEEP);
-            } else {
+            if (!busy.opening) {
                 sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP);
             }
         }
