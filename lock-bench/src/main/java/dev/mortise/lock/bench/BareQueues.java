@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.KV;
@@ -34,7 +34,7 @@ final class BareQueues {
     static Session etcd(Target target) throws Exception {
         Client client = EtcdPeers.connect(target);
         KV kv = client.getKVClient();
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final ByteSequence prefix = EtcdPeers.bytes("queue/" + name + "/");
             private final ByteSequence key =
                     prefix.concat(EtcdPeers.bytes(UUID.randomUUID().toString()));
@@ -113,7 +113,7 @@ final class BareQueues {
             } catch (KeeperException.NodeExistsException e) {
                 // Another client created the node first.
             }
-            return new Door() {
+            return new LockHandle() {
                 private String node = "";
 
                 @Override

@@ -41,7 +41,7 @@ final class Bench implements AutoCloseable {
     private final Plan plan;
     private final Consumer<String> progress;
     private final Results results = new Results();
-    private final List<Crew> crews = new CopyOnWriteArrayList<>();
+    private final List<WorkerGroup> groups = new CopyOnWriteArrayList<>();
     private final List<Servers> running = new CopyOnWriteArrayList<>();
     private final Set<String> serverVersions = new LinkedHashSet<>();
     private volatile boolean closed;
@@ -79,24 +79,24 @@ final class Bench implements AutoCloseable {
             return;
         }
         Servers local = start(tier, Deployment.LOOPBACK);
-        Map<Peer, Crew> all = new EnumMap<>(Peer.class);
+        Map<Peer, WorkerGroup> all = new EnumMap<>(Peer.class);
         for (Peer peer : peers) {
             progress.accept(tier.title + ": warming up " + peer.title);
             List<Scenario> own = scenarios.stream().filter(peer::takesPart).toList();
             attempt(peer, own, () -> {
-                Crew crew = launch(peer, processes, local, Deployment.LOOPBACK);
-                all.put(peer, crew);
+                WorkerGroup group = launch(peer, processes, local, Deployment.LOOPBACK);
+                all.put(peer, group);
                 // The scenario with 32 threads gives the JIT compiler the most operations.
                 boolean many = processes == 1 && peer.takesPart(Scenario.DISTINCT);
-                warmUp(crew, many ? Scenario.DISTINCT : own.get(0), plan.warmUp.dividedBy(2));
-                warmUp(crew, own.get(0), plan.warmUp.dividedBy(2));
+                warmUp(group, many ? Scenario.DISTINCT : own.get(0), plan.warmUp.dividedBy(2));
+                warmUp(group, own.get(0), plan.warmUp.dividedBy(2));
             });
         }
         Servers servers = local;
         for (Scenario scenario : scenarios) {
             if (scenario.deployment == Deployment.NETWORK && servers == local) {
                 Servers remote = start(tier, Deployment.NETWORK);
-                all.forEach((peer, crew) -> attempt(peer, scenarios, () -> crew.connect(remote, Deployment.NETWORK)));
+                all.forEach((peer, group) -> attempt(peer, scenarios, () -> group.connect(remote, Deployment.NETWORK)));
                 servers = remote;
             }
             runRounds(
@@ -104,27 +104,27 @@ final class Bench implements AutoCloseable {
                     scenario,
                     servers,
                     all.values().stream()
-                            .filter(crew -> crew.peer.takesPart(scenario))
+                            .filter(group -> group.peer.takesPart(scenario))
                             .toList());
         }
         endAll();
     }
 
-    private void runRounds(Tier tier, Scenario scenario, Servers servers, List<Crew> taking) {
-        for (Crew crew : taking) {
-            attempt(crew.peer, List.of(scenario), () -> warmUp(crew, scenario, shortWarmUp()));
+    private void runRounds(Tier tier, Scenario scenario, Servers servers, List<WorkerGroup> taking) {
+        for (WorkerGroup group : taking) {
+            attempt(group.peer, List.of(scenario), () -> warmUp(group, scenario, shortWarmUp()));
         }
         for (int round = 1; round <= plan.rounds; round++) {
             progress.accept(tier.title + " " + scenario + ": round " + round + " of " + plan.rounds);
             String suffix = "-" + scenario.letter + round;
-            List<Crew> order = new ArrayList<>(taking);
+            List<WorkerGroup> order = new ArrayList<>(taking);
             Collections.rotate(order, -round);
-            for (Crew crew : order) {
-                attempt(crew.peer, List.of(scenario), () -> {
-                    crew.ready(scenario, crew.peer.name() + suffix);
-                    Sample sample = measure(crew, scenario, servers, plan.round);
-                    crew.finish();
-                    add(crew.peer, scenario, sample);
+            for (WorkerGroup group : order) {
+                attempt(group.peer, List.of(scenario), () -> {
+                    group.ready(scenario, group.peer.name() + suffix);
+                    Sample sample = measure(group, scenario, servers, plan.round);
+                    group.finish();
+                    add(group.peer, scenario, sample);
                 });
             }
         }
@@ -141,12 +141,12 @@ final class Bench implements AutoCloseable {
                 progress.accept(tier.title + " " + scenario + ": starting " + peer.title);
                 Servers own = start(tier, Deployment.LOOPBACK);
                 attempt(peer, List.of(scenario), () -> {
-                    Crew crew = launch(peer, 1, own, Deployment.LOOPBACK);
-                    warmUp(crew, Scenario.DISTINCT, shortWarmUp());
-                    crew.ready(scenario, peer.name());
+                    WorkerGroup group = launch(peer, 1, own, Deployment.LOOPBACK);
+                    warmUp(group, Scenario.DISTINCT, shortWarmUp());
+                    group.ready(scenario, peer.name());
                     holders.add(() -> attempt(peer, List.of(scenario), () -> {
-                        Sample sample = measure(crew, scenario, own, plan.idle);
-                        sample.values().putAll(crew.finish());
+                        Sample sample = measure(group, scenario, own, plan.idle);
+                        sample.values().putAll(group.finish());
                         add(peer, scenario, sample);
                     }));
                 });
@@ -167,13 +167,13 @@ final class Bench implements AutoCloseable {
             progress.accept(tier.title + ": waiting clients of " + peer.title);
             Servers servers = start(tier, Deployment.LOOPBACK);
             attempt(peer, scenarios, () -> {
-                Crew crew = launch(peer, 1, servers, Deployment.LOOPBACK);
+                WorkerGroup group = launch(peer, 1, servers, Deployment.LOOPBACK);
                 for (Scenario scenario :
                         scenarios.stream().filter(peer::takesPart).toList()) {
-                    crew.ready(scenario, peer.name());
+                    group.ready(scenario, peer.name());
                     // Lets every client join the queue.
-                    crew.go(plan.round.multipliedBy(scenario.size < 100 ? 2 : 4));
-                    add(peer, scenario, measure(crew, scenario, servers, plan.round.multipliedBy(4)));
+                    group.go(plan.round.multipliedBy(scenario.size < 100 ? 2 : 4));
+                    add(peer, scenario, measure(group, scenario, servers, plan.round.multipliedBy(4)));
                 }
             });
             endAll();
@@ -190,10 +190,10 @@ final class Bench implements AutoCloseable {
         List<Runnable> reports = new ArrayList<>();
         for (Peer peer : peers) {
             attempt(peer, scenarios, () -> {
-                Crew crew = launch(peer, 1, servers, Deployment.CLUSTER);
-                crew.ready(Scenario.RESTART, peer.name());
+                WorkerGroup group = launch(peer, 1, servers, Deployment.CLUSTER);
+                group.ready(Scenario.RESTART, peer.name());
                 reports.add(() -> attempt(
-                        peer, scenarios, () -> add(peer, Scenario.RESTART, new Sample(crew.finish(), Map.of()))));
+                        peer, scenarios, () -> add(peer, Scenario.RESTART, new Sample(group.finish(), Map.of()))));
             });
         }
         int members = servers.ports().size();
@@ -210,19 +210,20 @@ final class Bench implements AutoCloseable {
         return Collections.min(List.of(plan.round, plan.warmUp));
     }
 
-    private static void warmUp(Crew crew, Scenario scenario, Duration duration) throws IOException {
-        crew.ready(scenario, crew.peer.name() + "-warm-up-" + scenario.letter);
-        crew.go(duration);
-        crew.finish();
+    private static void warmUp(WorkerGroup group, Scenario scenario, Duration duration) throws IOException {
+        group.ready(scenario, group.peer.name() + "-warm-up-" + scenario.letter);
+        group.go(duration);
+        group.finish();
     }
 
-    private Sample measure(Crew crew, Scenario scenario, Servers servers, Duration duration) throws IOException {
+    private Sample measure(WorkerGroup group, Scenario scenario, Servers servers, Duration duration)
+            throws IOException {
         Meter meter = new Meter(servers, this::cpu);
-        return meter.sample(crew.go(duration), scenario);
+        return meter.sample(group.go(duration), scenario);
     }
 
     private Duration cpu() {
-        return Stream.concat(running.stream().map(Servers::cpu), crews.stream().map(Crew::cpu))
+        return Stream.concat(running.stream().map(Servers::cpu), groups.stream().map(WorkerGroup::cpu))
                 .reduce(ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO), Duration::plus);
     }
 
@@ -289,12 +290,12 @@ final class Bench implements AutoCloseable {
         return servers;
     }
 
-    private Crew launch(Peer peer, int processes, Servers servers, Deployment deployment) throws IOException {
-        Crew crew = new Crew(peer, processes, plan.jvm);
-        crews.add(crew);
+    private WorkerGroup launch(Peer peer, int processes, Servers servers, Deployment deployment) throws IOException {
+        WorkerGroup group = new WorkerGroup(peer, processes, plan.jvm);
+        groups.add(group);
         requireOpen();
-        crew.connect(servers, deployment);
-        return crew;
+        group.connect(servers, deployment);
+        return group;
     }
 
     private void requireOpen() {
@@ -305,8 +306,8 @@ final class Bench implements AutoCloseable {
     }
 
     private synchronized void endAll() {
-        crews.forEach(Crew::close);
-        crews.clear();
+        groups.forEach(WorkerGroup::close);
+        groups.clear();
         for (Servers servers : running) {
             try {
                 servers.close();

@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.KV;
@@ -59,7 +59,7 @@ final class EtcdPeers {
         long lease = grant(client.getLeaseClient());
         renew(client.getLeaseClient(), lease);
         PutOption leased = PutOption.builder().withLeaseId(lease).build();
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final ByteSequence key = bytes("bare/" + name);
             private final ByteSequence owner = bytes(UUID.randomUUID().toString());
 
@@ -103,8 +103,8 @@ final class EtcdPeers {
             }
 
             @Override
-            public Door door(String name) {
-                return new Door() {
+            public LockHandle handle(String name) {
+                return new LockHandle() {
                     private long lease;
                     private ByteSequence key = ByteSequence.EMPTY;
 
@@ -140,7 +140,7 @@ final class EtcdPeers {
         Client client = connect(target);
         Lease leases = client.getLeaseClient();
         Lock locks = client.getLockClient();
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final long lease = grant(leases);
             private ByteSequence key = ByteSequence.EMPTY;
 

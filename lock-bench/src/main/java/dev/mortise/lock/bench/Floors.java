@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.IOException;
@@ -37,7 +37,7 @@ final class Floors {
     private Floors() {}
 
     static Session pair(Target target) {
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final Jedis jedis = connect(target.port());
             private final String acquire = jedis.scriptLoad(ACQUIRE);
             private final String release = jedis.scriptLoad(RELEASE);
@@ -66,7 +66,7 @@ final class Floors {
     }
 
     static Session list(Target target) {
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final Jedis jedis = connect(target.port());
 
             {
@@ -101,7 +101,7 @@ final class Floors {
     }
 
     static Session scatter(Target target) {
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final List<Node> nodes = connectAll(target.ports());
             private final String owner = UUID.randomUUID().toString();
             private final byte[] acquire = request("SET", name, owner, "NX", "PX", LEASE_MILLIS);
@@ -156,7 +156,7 @@ final class Floors {
     /** An ephemeral node, with the id of the transaction that created it, from which a token is derived. */
     static Session node(Target target) throws IOException, InterruptedException {
         ZooKeeper client = zooKeeper(target);
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final String path = "/bare-" + name;
             private final Stat stat = new Stat();
 

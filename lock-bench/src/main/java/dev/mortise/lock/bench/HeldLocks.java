@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -22,7 +22,7 @@ final class HeldLocks {
     /** Only the last acquisitions are timed, because they would show a cost that grows with the locks held. */
     private static final int TIMED = 1_000;
 
-    private final List<Door> doors = new ArrayList<>();
+    private final List<LockHandle> handles = new ArrayList<>();
     private final double microsPerLock;
     private final double bytesPerLock;
 
@@ -32,12 +32,12 @@ final class HeldLocks {
         }
         long heap = liveHeap();
         for (int i = 0; i < count; i++) {
-            doors.add(session.door(name + "-" + i));
+            handles.add(session.handle(name + "-" + i));
         }
         int untimed = Math.max(0, count - TIMED);
-        forEach(doors.subList(0, untimed), Door::acquire);
+        forEach(handles.subList(0, untimed), LockHandle::acquire);
         long begin = System.nanoTime();
-        forEach(doors.subList(untimed, count), Door::acquire);
+        forEach(handles.subList(untimed, count), LockHandle::acquire);
         microsPerLock = (System.nanoTime() - begin) / 1e3 / (count - untimed);
         bytesPerLock = (double) (liveHeap() - heap) / count;
     }
@@ -45,21 +45,22 @@ final class HeldLocks {
     /** Checks in the store that each lock is still held. The check may release the locks. */
     void finish(Map<Measure, Double> results) throws Exception {
         AtomicInteger lost = new AtomicInteger();
-        forEach(doors, door -> lost.addAndGet(door.verify() ? 0 : 1));
+        forEach(handles, handle -> lost.addAndGet(handle.verify() ? 0 : 1));
         results.put(Measure.LOST, (double) lost.get());
         results.put(Measure.HEAP, bytesPerLock);
         results.put(Measure.ACQUIRE_TIME, microsPerLock);
     }
 
     private interface Action {
-        void apply(Door door) throws Exception;
+        void apply(LockHandle handle) throws Exception;
     }
 
-    private static void forEach(List<Door> doors, Action action) throws InterruptedException, ExecutionException {
+    private static void forEach(List<LockHandle> handles, Action action)
+            throws InterruptedException, ExecutionException {
         AtomicInteger next = new AtomicInteger();
         Callable<@Nullable Void> task = () -> {
-            for (int i = next.getAndIncrement(); i < doors.size(); i = next.getAndIncrement()) {
-                action.apply(doors.get(i));
+            for (int i = next.getAndIncrement(); i < handles.size(); i = next.getAndIncrement()) {
+                action.apply(handles.get(i));
             }
             return null;
         };

@@ -1,7 +1,7 @@
 package dev.mortise.lock.bench;
 
 import com.zaxxer.hikari.HikariDataSource;
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
@@ -46,7 +46,7 @@ final class JdbcPeers {
     }
 
     /** A floor with its own connection, and statements that are prepared once. */
-    private abstract static class Bare implements Door {
+    private abstract static class Bare implements LockHandle {
         private final Connection connection;
         final String name;
         final String owner = UUID.randomUUID().toString();
@@ -236,6 +236,6 @@ final class JdbcPeers {
         repository.afterPropertiesSet();
         repository.afterSingletonsInstantiated();
         JdbcLockRegistry registry = new JdbcLockRegistry(repository);
-        return name -> new Libraries.LockDoor(registry.obtain(name));
+        return name -> new Libraries.JavaLockHandle(registry.obtain(name));
     }
 }

@@ -3,7 +3,7 @@ package dev.mortise.lock.bench;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import io.lettuce.core.resource.ClientResources;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -76,7 +76,7 @@ final class Libraries {
 
     static Session mortise(String uri, Map<String, String> options) {
         LockClient client = connect(uri, options);
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private @Nullable Lease lease;
 
             @Override
@@ -119,7 +119,7 @@ final class Libraries {
         RedissonClient client = redisson(target.port(), target.lean());
         return name -> {
             RLock lock = fenced ? client.getFencedLock(name) : client.getLock(name);
-            return new LockDoor(lock) {
+            return new JavaLockHandle(lock) {
                 @Override
                 public void acquire() {
                     if (fenced) {
@@ -144,7 +144,7 @@ final class Libraries {
                 .toList();
         return name -> {
             RLock[] locks = clients.stream().map(client -> client.getLock(name)).toArray(RLock[]::new);
-            return new LockDoor(new RedissonRedLock(locks)) {
+            return new JavaLockHandle(new RedissonRedLock(locks)) {
                 @Override
                 public boolean verify() {
                     return 2 * Arrays.stream(locks).filter(RLock::isLocked).count() > locks.length;
@@ -180,8 +180,8 @@ final class Libraries {
             }
 
             @Override
-            public Door door(String name) {
-                return new LockDoor(registry.obtain(name)) {
+            public LockHandle handle(String name) {
+                return new JavaLockHandle(registry.obtain(name)) {
                     @Override
                     public boolean verify() {
                         return redis.hasKey("bench:" + name);
@@ -205,8 +205,8 @@ final class Libraries {
             }
 
             @Override
-            public Door door(String name) {
-                return new Door() {
+            public LockHandle handle(String name) {
+                return new LockHandle() {
                     private @Nullable SimpleLock lock;
 
                     @Override
@@ -246,7 +246,7 @@ final class Libraries {
         CuratorFramework client =
                 CuratorFrameworkFactory.newClient(target.hosts(), new ExponentialBackoffRetry(1000, 3));
         client.start();
-        return name -> new Door() {
+        return name -> new LockHandle() {
             private final InterProcessLock lock = recipe.apply(client, "/bench/" + name);
 
             @Override
@@ -272,10 +272,10 @@ final class Libraries {
         void renew();
     }
 
-    static class LockDoor implements Door {
+    static class JavaLockHandle implements LockHandle {
         private final Lock lock;
 
-        LockDoor(Lock lock) {
+        JavaLockHandle(Lock lock) {
             this.lock = lock;
         }
 

@@ -1,7 +1,7 @@
 package dev.mortise.lock.bench;
 
 import com.sun.management.OperatingSystemMXBean;
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,7 +27,7 @@ final class Loops {
     private Loops() {}
 
     /** One thread's measurements. */
-    private static final class Seen {
+    private static final class ThreadResult {
         final Histogram pairs = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
         final Histogram acquires = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
         long inTime;
@@ -38,26 +38,26 @@ final class Loops {
      * Runs one thread per lock handle. {@code exclusive} says that all handles are for one name, so overlaps are
      * counted.
      */
-    static void play(List<Door> doors, boolean exclusive, long nanos, long start, Map<Measure, Double> results)
+    static void play(List<LockHandle> handles, boolean exclusive, long nanos, long start, Map<Measure, Double> results)
             throws Exception {
         long end = start + nanos;
         AtomicInteger holders = new AtomicInteger();
-        List<Seen> all = new ArrayList<>();
-        ExecutorService threads = Executors.newFixedThreadPool(doors.size());
+        List<ThreadResult> all = new ArrayList<>();
+        ExecutorService threads = Executors.newFixedThreadPool(handles.size());
         // Reads the CPU time before the threads start, because on a busy machine they could finish before this thread
         // runs again.
         long cpu = SYSTEM.getProcessCpuTime();
         try {
-            List<Future<Seen>> futures = new ArrayList<>();
-            for (Door door : doors) {
-                futures.add(threads.submit(loop(door, start, end, exclusive ? holders : null)));
+            List<Future<ThreadResult>> futures = new ArrayList<>();
+            for (LockHandle handle : handles) {
+                futures.add(threads.submit(loop(handle, start, end, exclusive ? holders : null)));
             }
-            for (Future<Seen> future : futures) {
+            for (Future<ThreadResult> future : futures) {
                 all.add(future.get());
             }
             cpu = SYSTEM.getProcessCpuTime() - cpu;
-            Seen sum = new Seen();
-            for (Seen each : all) {
+            ThreadResult sum = new ThreadResult();
+            for (ThreadResult each : all) {
                 sum.pairs.add(each.pairs);
                 sum.acquires.add(each.acquires);
                 sum.inTime += each.inTime;
@@ -79,14 +79,15 @@ final class Loops {
         }
     }
 
-    private static Callable<Seen> loop(Door door, long start, long end, @Nullable AtomicInteger holders) {
+    private static Callable<ThreadResult> loop(
+            LockHandle handle, long start, long end, @Nullable AtomicInteger holders) {
         return () -> {
-            Seen seen = new Seen();
+            ThreadResult seen = new ThreadResult();
             waitUntil(start);
             long begin = System.nanoTime();
             // Runs at least once, because on a busy machine the round can be over before this thread starts.
             do {
-                door.acquire();
+                handle.acquire();
                 long got = System.nanoTime();
                 if (holders != null && holders.incrementAndGet() != 1) {
                     seen.overlaps++;
@@ -94,7 +95,7 @@ final class Loops {
                 if (holders != null) {
                     holders.decrementAndGet();
                 }
-                door.release();
+                handle.release();
                 long done = System.nanoTime();
                 seen.acquires.recordValue(got - begin);
                 seen.pairs.recordValue(done - begin);
@@ -108,15 +109,15 @@ final class Loops {
     }
 
     /** Returns the times at which each hold began (after the acquire) and ended (before the release). */
-    static List<long[]> handOff(Door door, long nanos, long start) throws Exception {
+    static List<long[]> handOff(LockHandle handle, long nanos, long start) throws Exception {
         List<long[]> holds = new ArrayList<>();
         waitUntil(start);
         do {
-            door.acquire();
+            handle.acquire();
             long got = System.nanoTime();
             TimeUnit.NANOSECONDS.sleep(HOLD_NANOS);
             holds.add(new long[] {got, System.nanoTime()});
-            door.release();
+            handle.release();
         } while (System.nanoTime() < start + nanos);
         return holds;
     }

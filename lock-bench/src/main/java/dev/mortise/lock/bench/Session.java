@@ -3,10 +3,10 @@ package dev.mortise.lock.bench;
 /** A connected client. It is thread-safe, and ends with its process. */
 interface Session {
     /** Returns one thread's handle for the lock of this name. A floor opens a connection for each handle. */
-    Door door(String name) throws Exception;
+    LockHandle handle(String name) throws Exception;
 
     /** One thread's handle for a lock. Not thread-safe. */
-    interface Door extends AutoCloseable {
+    interface LockHandle extends AutoCloseable {
         /** Waits for the lock without a timeout. */
         void acquire() throws Exception;
 

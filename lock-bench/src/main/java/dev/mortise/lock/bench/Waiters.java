@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,8 +32,8 @@ final class Waiters {
     private boolean stopped;
 
     /** Adds a client. Call from one thread. */
-    void add(Door door) {
-        Thread thread = new Thread(() -> run(door), "waiter");
+    void add(LockHandle handle) {
+        Thread thread = new Thread(() -> run(handle), "waiter");
         thread.setDaemon(true);
         threads.add(thread);
         thread.start();
@@ -81,15 +81,15 @@ final class Waiters {
         results.put(Measure.FAILED_RELEASES, (double) failedReleases);
     }
 
-    private void run(Door door) {
+    private void run(LockHandle handle) {
         try {
             long turn = -1;
             while (awaitTurnAfter(turn)) {
-                if (acquire(door)) {
+                if (acquire(handle)) {
                     turn = enter();
                     TimeUnit.MILLISECONDS.sleep(HOLD_MILLIS);
                     leave();
-                    release(door);
+                    release(handle);
                 } else {
                     TimeUnit.MILLISECONDS.sleep(PAUSE_AFTER_FAILURE_MILLIS);
                 }
@@ -99,9 +99,9 @@ final class Waiters {
         }
     }
 
-    private boolean acquire(Door door) throws InterruptedException {
+    private boolean acquire(LockHandle handle) throws InterruptedException {
         try {
-            door.acquire();
+            handle.acquire();
             return true;
         } catch (InterruptedException e) {
             throw e;
@@ -113,9 +113,9 @@ final class Waiters {
         }
     }
 
-    private void release(Door door) throws InterruptedException {
+    private void release(LockHandle handle) throws InterruptedException {
         try {
-            door.release();
+            handle.release();
         } catch (InterruptedException e) {
             throw e;
         } catch (Exception e) {

@@ -1,6 +1,6 @@
 package dev.mortise.lock.bench;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -43,7 +43,7 @@ final class Worker {
     /** Each waiter has its own client. */
     private final List<Session> clients = new ArrayList<>();
 
-    private final List<Door> doors = new ArrayList<>();
+    private final List<LockHandle> handles = new ArrayList<>();
     private Scenario scenario = Scenario.ALONE;
     private Waiters waiters = new Waiters();
     private @Nullable HeldLocks held;
@@ -117,13 +117,13 @@ final class Worker {
         scenario = next;
         if (scenario.workload != Workload.QUEUE) {
             // Handles are left over if the last round failed.
-            doors.clear();
+            handles.clear();
         }
         switch (scenario.workload) {
-            case ALONE, HAND_OFF -> doors.add(session.door(name));
+            case ALONE, HAND_OFF -> handles.add(session.handle(name));
             case ONE_NAME, DISTINCT -> {
                 for (int i = 0; i < scenario.size; i++) {
-                    doors.add(session.door(scenario.workload == Workload.DISTINCT ? name + "-" + i : name));
+                    handles.add(session.handle(scenario.workload == Workload.DISTINCT ? name + "-" + i : name));
                 }
             }
             case HOLD -> held = new HeldLocks(session, name, scenario.size);
@@ -141,18 +141,18 @@ final class Worker {
         while (clients.size() < scenario.size) {
             clients.add(peer.open(target));
         }
-        while (doors.size() < scenario.size) {
-            doors.add(clients.get(doors.size()).door(name));
+        while (handles.size() < scenario.size) {
+            handles.add(clients.get(handles.size()).handle(name));
         }
-        doors.subList(waiters.size(), doors.size()).forEach(waiters::add);
+        handles.subList(waiters.size(), handles.size()).forEach(waiters::add);
     }
 
     private void go(long nanos, long start, Map<Measure, Double> results, StringBuilder holds) throws Exception {
         switch (scenario.workload) {
-            case ALONE, ONE_NAME -> Loops.play(doors, true, nanos, start, results);
-            case DISTINCT -> Loops.play(doors, false, nanos, start, results);
+            case ALONE, ONE_NAME -> Loops.play(handles, true, nanos, start, results);
+            case DISTINCT -> Loops.play(handles, false, nanos, start, results);
             case HAND_OFF -> {
-                for (long[] hold : Loops.handOff(doors.get(0), nanos, start)) {
+                for (long[] hold : Loops.handOff(handles.get(0), nanos, start)) {
                     holds.append(" hold:").append(hold[0]).append(':').append(hold[1]);
                 }
             }
@@ -181,10 +181,10 @@ final class Worker {
             held.finish(results);
             held = null;
         }
-        for (Door door : doors) {
-            door.close();
+        for (LockHandle handle : handles) {
+            handle.close();
         }
-        doors.clear();
+        handles.clear();
     }
 
     private static int liveThreads() {

@@ -351,7 +351,7 @@ final class BenchTest {
 
     /** A process that fails to start is reported with its exit code, and the run continues. */
     @Test
-    void a_peer_that_fails() throws Exception {
+    void failing_peer_is_reported() throws Exception {
         Bench.Plan sound = plan(Tier.REDIS, EnumSet.of(Scenario.ALONE), EnumSet.of(Peer.BARE_PAIR));
         Bench.Plan plan = new Bench.Plan(
                 sound.tiers(),

@@ -50,7 +50,7 @@ final class HoldsTest {
 
     /** If the lock never changed hands, the hand-off time is undefined, not zero. */
     @Test
-    void no_change_is_no_time() {
+    void no_hand_off_has_no_time() {
         assertThat(of(2, new Hold(0, 0, 100), new Hold(0, 200, 300)).get(Measure.P50))
                 .isNaN();
         assertThat(of(2).get(Measure.P50)).isNaN();

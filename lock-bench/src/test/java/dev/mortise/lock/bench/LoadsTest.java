@@ -3,7 +3,7 @@ package dev.mortise.lock.bench;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.bench.Session.Door;
+import dev.mortise.lock.bench.Session.LockHandle;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collections;
@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 
 /** The benchmark must notice a lock that fails, or its zeros mean nothing. */
 final class LoadsTest {
-    private static class Unlocked implements Door {
+    private static class Unlocked implements LockHandle {
         @Override
         public void acquire() throws Exception {}
 
@@ -31,9 +31,10 @@ final class LoadsTest {
         return results;
     }
 
-    private static Map<Measure, Double> runUntil(Measure measure, int clients, Door door) throws InterruptedException {
+    private static Map<Measure, Double> runUntil(Measure measure, int clients, LockHandle handle)
+            throws InterruptedException {
         Waiters waiters = new Waiters();
-        Collections.nCopies(clients, door).forEach(waiters::add);
+        Collections.nCopies(clients, handle).forEach(waiters::add);
         await().atMost(Duration.ofSeconds(30)).until(() -> counts(waiters).get(measure) >= 5);
         waiters.stop(Duration.ofSeconds(30));
         return counts(waiters);
@@ -59,7 +60,7 @@ final class LoadsTest {
 
     @Test
     void failedWaitsAreCountedAndRetried() throws InterruptedException {
-        Door failing = new Unlocked() {
+        LockHandle failing = new Unlocked() {
             @Override
             public void acquire() throws IOException {
                 throw new IOException("expected by the test");
@@ -88,14 +89,14 @@ final class LoadsTest {
     void anUnfairLockStillChangesHands() throws InterruptedException {
         ReentrantLock lock = new ReentrantLock();
         List<Thread> holders = new CopyOnWriteArrayList<>();
-        Door door = new Libraries.LockDoor(lock) {
+        LockHandle handle = new Libraries.JavaLockHandle(lock) {
             @Override
             public void release() {
                 holders.add(Thread.currentThread());
                 super.release();
             }
         };
-        assertThat(runUntil(Measure.COUNT, 2, door)).containsEntry(Measure.OVERLAPS, 0.0);
+        assertThat(runUntil(Measure.COUNT, 2, handle)).containsEntry(Measure.OVERLAPS, 0.0);
         for (int i = 1; i < holders.size(); i++) {
             assertThat(holders.get(i)).isNotSameAs(holders.get(i - 1));
         }

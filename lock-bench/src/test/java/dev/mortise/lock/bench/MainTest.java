@@ -141,7 +141,7 @@ final class MainTest {
 
     /** An invalid argument is reported before any server starts. */
     @Test
-    void wrong_words() {
+    void invalid_arguments() {
         assertThat(Main.run("--only", "nothing")).isEqualTo(2);
         assertThat(Main.run("--scenarios", "x")).isEqualTo(2);
         assertThat(Main.run("--rounds", "0")).isEqualTo(2);

@@ -58,7 +58,7 @@ final class ReportTest {
 
     /** What was not measured is neither met nor missed. */
     @Test
-    void nothing_is_not_a_success() {
+    void unmeasured_goal_is_not_met() {
         assertThat(Goals.of(results)).isNotEmpty().allMatch(goal -> goal.outcome() == Outcome.NOT_MEASURED);
         add(Scenario.HAND_OFF, Peer.BARE_LIST, Measure.P50, 400);
         add(Scenario.HAND_OFF, Peer.MORTISE_REDIS, Measure.P50, Double.NaN);
@@ -80,7 +80,7 @@ final class ReportTest {
 
     /** A failure is shown, escaped, in its own row, and does not affect the other rows. */
     @Test
-    void failures_are_told() {
+    void failures_are_reported() {
         add(Scenario.ALONE, Peer.BARE_PAIR, Measure.P50, 100);
         results.row(Scenario.ALONE, Peer.RLOCK).failure = "<no> \"answer\" & more";
         Report report = report();

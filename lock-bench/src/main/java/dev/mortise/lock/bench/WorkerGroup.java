@@ -21,7 +21,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
 
 /** The processes in which one peer is measured. Only {@link #close} may be called from another thread. */
-final class Crew implements AutoCloseable {
+final class WorkerGroup implements AutoCloseable {
     /**
      * The JVM options of all peers. The serial collector has no threads that compete with the measured ones. It must
      * compact fully, or the live heap would include garbage.
@@ -44,7 +44,7 @@ final class Crew implements AutoCloseable {
     private record Member(Process process, BufferedReader out, Writer in) {}
 
     /** Starts the processes without waiting for them. */
-    Crew(Peer peer, int processes, List<String> jvm) throws IOException {
+    WorkerGroup(Peer peer, int processes, List<String> jvm) throws IOException {
         this.peer = peer;
         List<String> command = new ArrayList<>();
         command.add(System.getProperty("java.home") + File.separator + "bin" + File.separator + "java");
