@@ -147,7 +147,7 @@ class PostgresRightsTest {
                         store.uri(Map.of("user", "test", "strategy", strategy, "schema", schema)),
                         TestStore.context(CALL_TIMEOUT)));
         for (String name :
-                List.of("'; DROP TABLE mortise_lock; --", "\\", "$1", "?", "%s", "ü\0\n", "\u1F600", "a b")) {
+                List.of("'; DROP TABLE mortise_lock; --", "\\", "$1", "?", "%s", "ü\0\n", "\ud83d\ude00", "a b")) {
             Grant grant = granted(client, claim(name));
             assertThat(acquire(client, claim(name))).isEmpty();
             assertThat(client.renew(List.of(grant)).live()).hasSize(1);

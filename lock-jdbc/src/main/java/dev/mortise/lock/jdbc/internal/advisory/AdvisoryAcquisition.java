@@ -101,7 +101,7 @@ final class AdvisoryAcquisition {
         while (true) {
             ClaimState state = claims.getOrCreate(claim);
             // The untimed tryLock ignores interrupts, which would leak a new state.
-            if (!state.turn().tryLock() && !state.turn().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
+            if (!state.mutex().tryLock() && !state.mutex().tryLock(end.left(), TimeUnit.NANOSECONDS)) {
                 throw Failures.timeout(
                         dialect.store(), operation, "timed out waiting for another call on this claim", "retry", true);
             }
@@ -114,7 +114,7 @@ final class AdvisoryAcquisition {
                 if (!state.isGranted()) {
                     claims.leave(claim, state);
                 }
-                state.turn().unlock();
+                state.mutex().unlock();
             }
         }
     }

@@ -47,7 +47,7 @@ final class AdvisoryRelease {
                     return release(claim, name, state, end);
                 }
             } finally {
-                state.turn().unlock();
+                state.mutex().unlock();
             }
         }
         return clear(claim, end);
@@ -68,7 +68,7 @@ final class AdvisoryRelease {
                 unlock(grant.claim(), state, end);
             }
         } finally {
-            state.turn().unlock();
+            state.mutex().unlock();
         }
     }
 
@@ -93,7 +93,7 @@ final class AdvisoryRelease {
     }
 
     private static boolean takeTurn(ClaimState state, Deadline end) {
-        while (!end.part(GRACE).awaitUninterruptibly(state.turn()::tryLock)) {
+        while (!end.part(GRACE).awaitUninterruptibly(state.mutex()::tryLock)) {
             // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
             state.abortCall();
             if (end.isOver()) {

@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
-import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect.RenewalResult;
@@ -59,10 +59,10 @@ final class AdvisoryRenewalBatch {
         Queue<Renewal> results = new ConcurrentLinkedQueue<>();
         Queue<LockStoreException> failures = new ConcurrentLinkedQueue<>();
         // Removes duplicates.
-        Map<String, Grant> asked = new LinkedHashMap<>();
-        grants.forEach(grant -> asked.put(grant.name() + "\0" + grant.owner() + "\0" + grant.token(), grant));
-        Map<Boolean, List<Grant>> byState =
-                asked.values().stream().collect(Collectors.partitioningBy(grant -> claims.get(grant.claim()) != null));
+        Map<String, Grant> requested = new LinkedHashMap<>();
+        grants.forEach(grant -> requested.put(grant.name() + "\0" + grant.owner() + "\0" + grant.token(), grant));
+        Map<Boolean, List<Grant>> byState = requested.values().stream()
+                .collect(Collectors.partitioningBy(grant -> claims.get(grant.claim()) != null));
         Queue<Supplier<Renewal>> waiting = new ConcurrentLinkedQueue<>();
         List<Grant> rowsAlone = Objects.requireNonNull(byState.get(false));
         if (!rowsAlone.isEmpty()) {
@@ -116,7 +116,7 @@ final class AdvisoryRenewalBatch {
     private Renewal renewOne(Grant grant, Deadline end) {
         ClaimState state = claims.get(grant.claim());
         if (state != null) {
-            if (!end.awaitUninterruptibly(state.turn()::tryLock)) {
+            if (!end.awaitUninterruptibly(state.mutex()::tryLock)) {
                 return Renewal.of(List.of(), List.of());
             }
             try {
@@ -131,7 +131,7 @@ final class AdvisoryRenewalBatch {
                             lease == 0 ? List.of(grant) : List.of());
                 }
             } finally {
-                state.turn().unlock();
+                state.mutex().unlock();
             }
         }
         return rows.renew(List.of(grant));

@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * {@link #abortCall} requires it.
  */
 final class ClaimState {
-    private final ReentrantLock turn = new ReentrantLock(true);
+    private final ReentrantLock mutex = new ReentrantLock(true);
 
     /** The session of the call in progress. Guarded by this object's monitor. */
     private @Nullable AdvisorySession busy;
@@ -26,8 +26,8 @@ final class ClaimState {
     private Deadline leaseEnd = Deadline.after(0);
     private Deadline certainEnd = leaseEnd;
 
-    ReentrantLock turn() {
-        return turn;
+    ReentrantLock mutex() {
+        return mutex;
     }
 
     @Nullable

@@ -69,13 +69,13 @@ public final class Claims {
 
     void dropExpired() {
         states.forEach((claim, state) -> {
-            if (state.turn().tryLock()) {
+            if (state.mutex().tryLock()) {
                 try {
                     if (state.hasExpired()) {
                         leave(claim, state);
                     }
                 } finally {
-                    state.turn().unlock();
+                    state.mutex().unlock();
                 }
             }
         });

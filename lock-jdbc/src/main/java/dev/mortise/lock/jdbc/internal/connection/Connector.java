@@ -73,19 +73,19 @@ public final class Connector {
     private final Deque<Connection> late = new ArrayDeque<>();
 
     /**
-     * Creates a connector for a driver. A late connection is kept for {@code keepLateNanos}, and closed if no call
+     * Creates a connector for a driver. A late connection is kept for {@code keepLate}, and closed if no call
      * takes it.
      */
-    public Connector(Duration keepLateNanos) {
+    public Connector(Duration keepLate) {
         this(
-                keepLateNanos,
+                keepLate,
                 1,
                 "the server did not answer",
                 "check that the server runs, and that no firewall blocks the connection");
     }
 
-    private Connector(Duration keepLateNanos, int attemptsPerCall, String timeoutMessage, String advice) {
-        this.keepLateNanos = keepLateNanos.toNanos();
+    private Connector(Duration keepLate, int attemptsPerCall, String timeoutMessage, String advice) {
+        this.keepLateNanos = keepLate.toNanos();
         this.attemptsPerCall = attemptsPerCall;
         this.timeoutMessage = timeoutMessage;
         this.advice = advice;

@@ -116,17 +116,17 @@ public final class PreparedConnection {
      */
     public List<List<Object[]>> queries(String sql, Object... parameters) throws SQLException {
         PreparedStatement statement = prepared(sql, parameters);
-        List<List<Object[]>> answers = new ArrayList<>();
+        List<List<Object[]>> results = new ArrayList<>();
         for (boolean rowsCome = execute(statement);
                 rowsCome || statement.getUpdateCount() >= 0;
                 rowsCome = statement.getMoreResults()) {
             if (!rowsCome) {
-                answers.add(List.<Object[]>of(new Object[] {statement.getUpdateCount()}));
+                results.add(List.<Object[]>of(new Object[] {statement.getUpdateCount()}));
                 continue;
             }
             try (ResultSet rows = statement.getResultSet()) {
                 int columns = rows.getMetaData().getColumnCount();
-                answers.add(read(rows, row -> {
+                results.add(read(rows, row -> {
                     Object[] values = new Object[columns];
                     for (int i = 0; i < columns; i++) {
                         values[i] = row.getObject(i + 1);
@@ -136,7 +136,7 @@ public final class PreparedConnection {
             }
         }
         requireNoWarning(statement);
-        return answers;
+        return results;
     }
 
     /** Returns whether the first result has rows. */

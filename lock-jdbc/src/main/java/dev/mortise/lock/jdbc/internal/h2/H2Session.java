@@ -43,7 +43,7 @@ final class H2Session extends ServerSession {
     private boolean timedOut;
 
     /** Orders the close after a call that has timed out, which would otherwise use a returned connection. */
-    private final Object turn = new Object();
+    private final Object mutex = new Object();
 
     private boolean closed;
 
@@ -55,7 +55,7 @@ final class H2Session extends ServerSession {
     public <T> T run(Callable<T> call) throws SQLException {
         try {
             return runUninterrupted(nanosLeft, () -> {
-                synchronized (turn) {
+                synchronized (mutex) {
                     if (closed) {
                         throw new SQLException("the session is closed", "08003");
                     }
@@ -130,7 +130,7 @@ final class H2Session extends ServerSession {
     @Override
     public void close(Runnable first) {
         Future<?> closing = THREADS.submit(() -> {
-            synchronized (turn) {
+            synchronized (mutex) {
                 closed = true;
                 first.run();
                 super.close();

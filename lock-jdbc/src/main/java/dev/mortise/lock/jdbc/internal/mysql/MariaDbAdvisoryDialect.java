@@ -117,7 +117,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
             throws SQLException {
-        List<List<Object[]>> answers = queryPrepared(
+        List<List<Object[]>> results = queryPrepared(
                 db,
                 TRY + SEPARATOR + (prepared(db) ? TAKE : mariaDbStatements().take),
                 key,
@@ -127,24 +127,24 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
                 leaseMillis,
                 key,
                 owner);
-        boolean hasKey = NamedLockDialect.answer(db, answers.get(0));
-        List<Object[]> rows = answers.get(1);
+        boolean hasKey = NamedLockDialect.succeeded(db, results.get(0));
+        List<Object[]> rows = results.get(1);
         return new TakeResult(
                 hasKey, rows.isEmpty() || rows.get(0)[0] == null ? null : ((Number) rows.get(0)[0]).longValue());
     }
 
     @Override
     public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
-        return NamedLockDialect.answer(
+        return NamedLockDialect.succeeded(
                 db, db.queries(AWAIT, key, BigDecimal.valueOf(millis, 3)).get(0));
     }
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers = queryPrepared(
+        List<List<Object[]>> results = queryPrepared(
                 db, (prepared(db) ? RELEASE : mariaDbStatements().releaseLive) + SEPARATOR + UNLOCK, name, owner, key);
-        boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
-        boolean live = ((Number) answers.get(0).get(0)[0]).longValue() == 1;
+        boolean unlocked = NamedLockDialect.unlocked(db, results.get(1));
+        boolean live = ((Number) results.get(0).get(0)[0]).longValue() == 1;
         // If the claim has expired, a second statement clears its row.
         return new ReleaseResult(live || statements().release(db, name, owner), unlocked);
     }
@@ -152,10 +152,10 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
     @Override
     public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
         Query query = statements().renew(List.of(grant));
-        List<List<Object[]>> answers = db.queries(
+        List<List<Object[]>> results = db.queries(
                 query.sql() + SEPARATOR + HOLDS_KEY, query.parameters().get(0), key);
-        boolean hasKey = ((Number) answers.get(1).get(0)[0]).longValue() == 1;
-        List<Object[]> rows = answers.get(0);
+        boolean hasKey = ((Number) results.get(1).get(0)[0]).longValue() == 1;
+        List<Object[]> rows = results.get(0);
         if (!rows.isEmpty()) {
             return new RenewalResult(((Number) rows.get(0)[3]).longValue(), hasKey);
         }

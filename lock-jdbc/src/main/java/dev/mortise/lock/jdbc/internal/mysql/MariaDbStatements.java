@@ -121,7 +121,7 @@ public final class MariaDbStatements implements LockStatements {
         String lookUp = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW
                 + " AS rest FROM " + table + " WHERE name = " + ascii("?"));
         // With NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
-        String asked =
+        String requested =
                 "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
                         + " t bigint PATH '$[2]')) a";
         String match =
@@ -130,13 +130,13 @@ public final class MariaDbStatements implements LockStatements {
         // skip it.
         String row = table + " l FORCE INDEX (PRIMARY)";
         String same = " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, ";
-        ownRows = asked + " STRAIGHT_JOIN " + row + " ON " + match;
+        ownRows = requested + " STRAIGHT_JOIN " + row + " ON " + match;
         renewing = insert + same + until("l.lease_ms") + " FROM " + ownRows + " WHERE l.until_ms > " + NOW + skipLocked;
         renew = renewing
                 + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
         // A claim has ended if no row has its owner and token, or if its row has expired and is not locked by a renewal
         // in progress.
-        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + asked + " LEFT JOIN " + row + " ON " + match
+        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + requested + " LEFT JOIN " + row + " ON " + match
                 + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
                 + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
         String mine = " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND "
@@ -201,8 +201,8 @@ public final class MariaDbStatements implements LockStatements {
 
     @Override
     public Query ended(List<Grant> grants) {
-        String asked = json(grants);
-        return new Query(ended, List.of(asked, asked));
+        String requested = json(grants);
+        return new Query(ended, List.of(requested, requested));
     }
 
     /** Returns the grants as JSON arrays of name, owner and token, all in printable ASCII. */

@@ -47,13 +47,13 @@ public final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLoc
         List<Object> parameters = new ArrayList<>(List.of(key));
         parameters.addAll(List.of(statements().acquireParameters(name, owner, leaseMillis)));
         parameters.add(key);
-        List<List<Object[]>> answers = db.queries(
+        List<List<Object[]>> results = db.queries(
                 TRY + SEPARATOR + statements().texts().acquire() + " AND IS_USED_LOCK(?) = CONNECTION_ID()" + SEPARATOR
                         + "SELECT LAST_INSERT_ID()",
                 parameters.toArray());
-        boolean hasKey = NamedLockDialect.answer(db, answers.get(0));
-        if (number(answers.get(1)) == 1) {
-            return new TakeResult(hasKey, number(answers.get(2)));
+        boolean hasKey = NamedLockDialect.succeeded(db, results.get(0));
+        if (number(results.get(1)) == 1) {
+            return new TakeResult(hasKey, number(results.get(2)));
         }
         return new TakeResult(hasKey, hasKey ? statements().insert(db, name, owner, leaseMillis) : null);
     }
@@ -66,15 +66,16 @@ public final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLoc
 
     @Override
     public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
-        return NamedLockDialect.answer(db, db.queries(AWAIT, key, millis / 1000).get(0));
+        return NamedLockDialect.succeeded(
+                db, db.queries(AWAIT, key, millis / 1000).get(0));
     }
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers =
+        List<List<Object[]>> results =
                 db.queries(mariaDbStatements().releaseLive + SEPARATOR + UNLOCK, name, owner, key);
-        boolean unlocked = NamedLockDialect.unlocked(db, answers.get(1));
-        return new ReleaseResult(number(answers.get(0)) == 1 || statements().clearEnded(db, name, owner), unlocked);
+        boolean unlocked = NamedLockDialect.unlocked(db, results.get(1));
+        return new ReleaseResult(number(results.get(0)) == 1 || statements().clearEnded(db, name, owner), unlocked);
     }
 
     @Override

@@ -35,7 +35,7 @@ public interface NamedLockDialect extends AdvisoryDialect {
      * Returns the result of GET_LOCK or RELEASE_LOCK. Throws if another session ran it, or if it is NULL, which means
      * that the function was killed or failed.
      */
-    static boolean answer(PreparedConnection db, List<Object[]> rows) throws SQLException {
+    static boolean succeeded(PreparedConnection db, List<Object[]> rows) throws SQLException {
         Object[] row = rows.get(0);
         if (((Number) row[1]).longValue() != ((NamedLockSession) db.session).id()) {
             throw NamedLockSession.proxied();
@@ -48,7 +48,7 @@ public interface NamedLockDialect extends AdvisoryDialect {
 
     /** Returns whether RELEASE_LOCK released the key. NULL means that no session had it. */
     static boolean unlocked(PreparedConnection db, List<Object[]> rows) throws SQLException {
-        return rows.get(0)[0] != null && answer(db, rows);
+        return rows.get(0)[0] != null && succeeded(db, rows);
     }
 
     @Override
@@ -61,7 +61,7 @@ public interface NamedLockDialect extends AdvisoryDialect {
 
     @Override
     default boolean tryLock(PreparedConnection db, Object key) throws SQLException {
-        return answer(db, db.queries(TRY, key).get(0));
+        return succeeded(db, db.queries(TRY, key).get(0));
     }
 
     @Override

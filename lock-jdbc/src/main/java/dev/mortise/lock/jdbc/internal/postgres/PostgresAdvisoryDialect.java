@@ -281,10 +281,10 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)
             throws SQLException {
-        List<List<Object[]>> answers = db.queries(take, db.withLockWait(key, name, owner, leaseMillis));
-        Object[] first = answers.get(0).get(0);
+        List<List<Object[]>> results = db.queries(take, db.withLockWait(key, name, owner, leaseMillis));
+        Object[] first = results.get(0).get(0);
         requireSame(db, first[1]);
-        List<Object[]> rows = answers.get(1);
+        List<Object[]> rows = results.get(1);
         return new TakeResult((Boolean) first[0], rows.isEmpty() ? null : (Long) rows.get(0)[0]);
     }
 
@@ -301,9 +301,9 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
     public boolean await(PreparedConnection db, Object key, long millis) throws SQLException {
         if (mayRunBlocks) {
             try {
-                List<List<Object[]>> answers = db.queries(AWAIT, String.valueOf(millis), key.toString());
-                requireSame(db, answers.get(0).get(0)[2]);
-                return (Boolean) answers.get(2).get(0)[0];
+                List<List<Object[]>> results = db.queries(AWAIT, String.valueOf(millis), key.toString());
+                requireSame(db, results.get(0).get(0)[2]);
+                return (Boolean) results.get(2).get(0)[0];
             } catch (SQLException e) {
                 // The block did not start: the language is forbidden or missing.
                 if (!Set.of("42501", "42704").contains(state(e))) {
@@ -334,9 +334,9 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
 
     @Override
     public ReleaseResult release(PreparedConnection db, Object key, String name, String owner) throws SQLException {
-        List<List<Object[]>> answers = db.queries(release, name, owner, String.valueOf(db.lockWaitMillis), key);
-        List<Object[]> rows = answers.get(0);
-        return new ReleaseResult(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, answers.get(1)));
+        List<List<Object[]>> results = db.queries(release, name, owner, String.valueOf(db.lockWaitMillis), key);
+        List<Object[]> rows = results.get(0);
+        return new ReleaseResult(!rows.isEmpty() && rows.get(0)[0].equals(1), unlocked(db, results.get(1)));
     }
 
     @Override
@@ -345,9 +345,9 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
         Object[] parameters = java.util.Arrays.copyOf(
                 query.parameters().toArray(), query.parameters().size() + 1);
         parameters[parameters.length - 1] = key;
-        List<List<Object[]>> answers = db.queries(query.sql() + HOLDS_KEY, parameters);
-        List<Object[]> rows = answers.get(0);
+        List<List<Object[]>> results = db.queries(query.sql() + HOLDS_KEY, parameters);
+        List<Object[]> rows = results.get(0);
         long lease = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
-        return new RenewalResult(lease, (Boolean) answers.get(1).get(0)[0]);
+        return new RenewalResult(lease, (Boolean) results.get(1).get(0)[0]);
     }
 }

@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
-import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.jdbc.internal.connection.Connector;
@@ -130,7 +130,7 @@ public final class TableConnections {
         long sleep = FIRST_SLEEP;
         Backoff opening = new Backoff(FIRST_OPENING_SLEEP, LONGEST_OPENING_SLEEP);
         for (boolean first = true; ; first = false) {
-            if (!call.deadline.await(call.lane.turns::tryAcquire, () -> closed)) {
+            if (!call.deadline.await(call.lane.permits::tryAcquire, () -> closed)) {
                 throw closed
                         ? Failures.closed(dialect.store(), operation)
                         : Failures.timeout(
@@ -149,7 +149,7 @@ public final class TableConnections {
             } catch (Busy e) {
                 busy = e;
             } finally {
-                call.lane.turns.release();
+                call.lane.permits.release();
             }
             long delay = busy.opening ? opening.next() : sleep;
             // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
@@ -180,11 +180,11 @@ public final class TableConnections {
                     ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
                     : 0;
             sent = true;
-            T answer;
+            T result;
             try {
                 // Read the ticker before each attempt, because the lease counts from the request that started it.
                 PreparedConnection using = db;
-                answer = using.session.run(() -> work.on(using, context.nanoTime()));
+                result = using.session.run(() -> work.on(using, context.nanoTime()));
             } catch (SQLException e) {
                 if (dialect.errors().isBusy(e)) {
                     // An SQLite file that was moved away can stay busy forever.
@@ -194,7 +194,7 @@ public final class TableConnections {
             }
             db.session.requireSameStore();
             keep = true;
-            return answer;
+            return result;
         } catch (SQLException e) {
             if (closed && !sent) {
                 throw Failures.closed(dialect.store(), operation);
@@ -234,8 +234,8 @@ public final class TableConnections {
             for (Lane lane : new LinkedHashSet<>(List.of(acquires, renewals, others))) {
                 // A call that outlasts this wait closes its own connection.
                 if (deadline.awaitUninterruptibly(
-                        (timeout, unit) -> lane.turns.tryAcquire(lane.width, timeout, unit))) {
-                    lane.turns.release(lane.width);
+                        (timeout, unit) -> lane.permits.tryAcquire(lane.width, timeout, unit))) {
+                    lane.permits.release(lane.width);
                 }
             }
         }
@@ -252,11 +252,11 @@ public final class TableConnections {
     /** A share of the sessions, reserved for one kind of call. Its semaphore is fair, so that no call starves. */
     static final class Lane {
         private final int width;
-        private final Semaphore turns;
+        private final Semaphore permits;
 
         Lane(int width) {
             this.width = width;
-            turns = new Semaphore(width, true);
+            permits = new Semaphore(width, true);
         }
     }
 

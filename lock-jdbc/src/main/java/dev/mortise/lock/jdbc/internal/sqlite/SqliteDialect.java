@@ -245,11 +245,11 @@ public final class SqliteDialect implements Dialect {
             for (Map.Entry<String, String[]> setting : new TreeMap<>(SETTINGS).entrySet()) {
                 String name = setting.getKey();
                 statement.execute("PRAGMA " + name + " = " + setting.getValue()[0]);
-                String answer = queryOne(statement, "PRAGMA " + name, 1);
-                if (!setting.getValue()[1].equalsIgnoreCase(answer)) {
+                String actual = queryOne(statement, "PRAGMA " + name, 1);
+                if (!setting.getValue()[1].equalsIgnoreCase(actual)) {
                     throw new Refusal(
                             "SQLite does not accept " + name + " = " + setting.getValue()[0] + " here; it reports "
-                                    + answer,
+                                    + actual,
                             "remove that setting from the URL, and use a file on a local disk",
                             null);
                 }

@@ -38,16 +38,17 @@ final class TableRenewalBatch {
     }
 
     private Renewal renew(Collection<Grant> grants, Call call) throws InterruptedException {
-        Map<String, Grant> asked = new LinkedHashMap<>();
-        grants.forEach(grant -> asked.put(key(StoredLayout.encode(grant.name()), grant.owner(), grant.token()), grant));
+        Map<String, Grant> requested = new LinkedHashMap<>();
+        grants.forEach(
+                grant -> requested.put(key(StoredLayout.encode(grant.name()), grant.owner(), grant.token()), grant));
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
-        List<String> keys = new ArrayList<>(asked.keySet());
+        List<String> keys = new ArrayList<>(requested.keySet());
         for (int from = 0; from < keys.size(); from += dialect.statements().maxBatchSize()) {
             List<String> batch = keys.subList(
                     from, Math.min(keys.size(), from + dialect.statements().maxBatchSize()));
             try {
-                renew(batch, asked, call, live, ended);
+                renew(batch, requested, call, live, ended);
             } catch (LockStoreException e) {
                 if (from == 0) {
                     throw e;
@@ -59,22 +60,30 @@ final class TableRenewalBatch {
         return Renewal.of(live, ended);
     }
 
-    private void renew(List<String> keys, Map<String, Grant> asked, Call call, List<Grant> live, List<Grant> ended)
+    private void renew(List<String> keys, Map<String, Grant> requested, Call call, List<Grant> live, List<Grant> ended)
             throws InterruptedException {
-        Set<String> unanswered = new LinkedHashSet<>(keys);
-        ask(dialect.statements()::renew, unanswered, asked, call, live, ended);
+        Set<String> unresolved = new LinkedHashSet<>(keys);
+        send(dialect.statements()::renew, unresolved, requested, call, live, ended);
         if (dialect.statements().omitsEndedClaims()) {
             // The statement has committed, so a grant that it did not renew has ended.
-            unanswered.forEach(key -> ended.add(grant(asked, key)));
-        } else if (!unanswered.isEmpty()) {
+            unresolved.forEach(key -> ended.add(grant(requested, key)));
+        } else if (!unresolved.isEmpty()) {
             // These rows were locked, usually for a commit. One retry, then they are unknown.
             try {
                 Query endedQuery = dialect.statements()
-                        .ended(unanswered.stream().map(key -> grant(asked, key)).toList());
+                        .ended(unresolved.stream()
+                                .map(key -> grant(requested, key))
+                                .toList());
                 if (endedQuery != null) {
-                    ask((db, grants, reader) -> db.query(endedQuery, reader), unanswered, asked, call, live, ended);
+                    send(
+                            (db, grants, reader) -> db.query(endedQuery, reader),
+                            unresolved,
+                            requested,
+                            call,
+                            live,
+                            ended);
                 }
-                ask(dialect.statements()::renew, unanswered, asked, call, live, ended);
+                send(dialect.statements()::renew, unresolved, requested, call, live, ended);
             } catch (LockStoreException e) {
                 System.getLogger(TableRenewalBatch.class.getName())
                         .log(System.Logger.Level.DEBUG, "renew once more", e);
@@ -88,10 +97,10 @@ final class TableRenewalBatch {
     }
 
     /** Sends one request, and removes the grants in its response from {@code keys}. */
-    private void ask(
+    private void send(
             RenewalQuery question,
             Set<String> keys,
-            Map<String, Grant> asked,
+            Map<String, Grant> requested,
             Call call,
             List<Grant> live,
             List<Grant> ended)
@@ -99,15 +108,15 @@ final class TableRenewalBatch {
         if (keys.isEmpty()) {
             return;
         }
-        List<Grant> grants = keys.stream().map(key -> grant(asked, key)).collect(Collectors.toList());
+        List<Grant> grants = keys.stream().map(key -> grant(requested, key)).collect(Collectors.toList());
         String operation = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
-        List<Renewed> answers = connections.send(
+        List<Renewed> results = connections.send(
                 operation, Effect.WRITE, call, (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
-        for (Renewed answer : answers) {
-            if (keys.remove(answer.key)) {
-                Grant grant = grant(asked, answer.key);
-                if (answer.live) {
-                    live.add(grant.renewed(answer.lease, answer.since));
+        for (Renewed result : results) {
+            if (keys.remove(result.key)) {
+                Grant grant = grant(requested, result.key);
+                if (result.live) {
+                    live.add(grant.renewed(result.lease, result.since));
                 } else {
                     ended.add(grant);
                 }
@@ -134,7 +143,7 @@ final class TableRenewalBatch {
         return name + " " + owner + " " + token;
     }
 
-    private static Grant grant(Map<String, Grant> asked, String key) {
-        return Objects.requireNonNull(asked.get(key), key);
+    private static Grant grant(Map<String, Grant> requested, String key) {
+        return Objects.requireNonNull(requested.get(key), key);
     }
 }
