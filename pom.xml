@@ -296,7 +296,7 @@
         <artifactId>curator-framework</artifactId>
         <version>5.9.0</version>
         <exclusions>
-          <!-- Curator's ZooKeeper is newer than the version above, and not every repository has its POM. -->
+          <!-- We use the later version above, and not every repository has the POM of Curator's version. -->
           <exclusion>
             <groupId>org.apache.zookeeper</groupId>
             <artifactId>zookeeper</artifactId>

@@ -32,13 +32,13 @@ final class FenceSpace implements AutoCloseable {
 
         final String create;
         final String use;
-        final String impatient;
+        final String limitLockWait;
         final String drop;
 
-        Database(String create, String use, String impatient, String drop) {
+        Database(String create, String use, String limitLockWait, String drop) {
             this.create = create;
             this.use = use;
-            this.impatient = impatient;
+            this.limitLockWait = limitLockWait;
             this.drop = drop;
         }
 
@@ -251,7 +251,7 @@ final class FenceSpace implements AutoCloseable {
             return;
         }
         try (Connection connection = open()) {
-            execute(connection, database.impatient);
+            execute(connection, database.limitLockWait);
             execute(connection, database.drop);
         }
     }

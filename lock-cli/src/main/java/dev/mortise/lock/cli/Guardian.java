@@ -24,10 +24,10 @@ final class Guardian implements AutoCloseable {
 
     private final Process process;
     private final OutputStream in;
-    private final BlockingQueue<String> answers = new ArrayBlockingQueue<>(100);
+    private final BlockingQueue<String> responses = new ArrayBlockingQueue<>(100);
     private final Thread reader = new Thread(this::read, "mortise-guardian-reader");
     private volatile boolean ended;
-    private volatile boolean over;
+    private volatile boolean closed;
 
     private Guardian(Process process) {
         this.process = process;
@@ -78,13 +78,13 @@ final class Guardian implements AutoCloseable {
                 if (line.equals("ended")) {
                     ended = true;
                 } else {
-                    answers.add(line);
+                    responses.add(line);
                 }
             }
         } catch (IOException | IllegalStateException e) {
             // The pipe closed, or unexpected output filled the queue. Either way the guardian is unusable.
         }
-        answers.offer(DEAD);
+        responses.offer(DEAD);
     }
 
     private void watch(Runnable death) {
@@ -93,28 +93,28 @@ final class Guardian implements AutoCloseable {
         } catch (InterruptedException e) {
             return;
         }
-        if (!over) {
-            answers.offer(DEAD);
+        if (!closed) {
+            responses.offer(DEAD);
             death.run();
         }
     }
 
     /** Waits until the guardian is ready, which takes a few milliseconds. */
     void awaitReady() throws Failure, InterruptedException {
-        List<String> said = new ArrayList<>();
+        List<String> output = new ArrayList<>();
         String line;
-        while ((line = answers.poll(30, TimeUnit.SECONDS)) != null && !line.equals(DEAD)) {
+        while ((line = responses.poll(30, TimeUnit.SECONDS)) != null && !line.equals(DEAD)) {
             if (line.equals("ready")) {
                 return;
             }
-            said.add(line);
+            output.add(line);
         }
         throw new Failure(
                 Failure.INTERNAL,
                 "the guardian of the command cannot be started: "
-                        + (said.isEmpty()
+                        + (output.isEmpty()
                                 ? line == null ? "no response within 30 s" : "it was killed"
-                                : String.join("; ", said))
+                                : String.join("; ", output))
                         + "; it needs coreutils and a writable folder for temporary files (TMPDIR)");
     }
 
@@ -125,16 +125,16 @@ final class Guardian implements AutoCloseable {
 
     /** Sends the lease's deadline, on the uptime clock. */
     void end(long at) {
-        say("end " + at);
+        send("end " + at);
     }
 
     void group(long pid, long born, boolean alone) {
-        say("group " + pid + " " + born + (alone ? " alone" : " all"));
+        send("group " + pid + " " + born + (alone ? " alone" : " all"));
     }
 
     /** Passes a signal to the command's group. */
     void signal(String name) {
-        say("signal " + name);
+        send("signal " + name);
     }
 
     /**
@@ -144,17 +144,19 @@ final class Guardian implements AutoCloseable {
      */
     @Nullable
     String sweep(String signal) throws InterruptedException {
-        answers.clear();
-        say("sweep " + signal);
-        String answer = process.isAlive() ? answers.poll(5, TimeUnit.SECONDS) : null;
-        if (answer == null) {
+        responses.clear();
+        send("sweep " + signal);
+        String response = process.isAlive() ? responses.poll(5, TimeUnit.SECONDS) : null;
+        if (response == null) {
             // The guardian may be stopped. Kill it, so that it cannot respond late.
             process.destroyForcibly();
         }
-        return answer != null && answer.startsWith("left") ? answer.substring(4).strip() : null;
+        return response != null && response.startsWith("left")
+                ? response.substring(4).strip()
+                : null;
     }
 
-    private synchronized void say(String line) {
+    private synchronized void send(String line) {
         try {
             // A single write prevents a truncated message if this process is killed.
             in.write((line + "\n").getBytes(StandardCharsets.US_ASCII));
@@ -179,8 +181,8 @@ final class Guardian implements AutoCloseable {
     /** Stops the guardian, which leaves the command unguarded. */
     @Override
     public void close() {
-        over = true;
-        say("done");
+        closed = true;
+        send("done");
         boolean interrupted = false;
         try {
             try {

@@ -72,9 +72,9 @@ final class Main {
         }
         if (parsed.isUsageHelpRequested()
                 || (parsed.hasSubcommand() && parsed.subcommand().isUsageHelpRequested())) {
-            CommandLine asked =
+            CommandLine target =
                     parsed.hasSubcommand() ? parsed.subcommand().commandSpec().commandLine() : line;
-            asked.usage(System.out);
+            target.usage(System.out);
             return 0;
         }
         if (parsed.isVersionHelpRequested()) {

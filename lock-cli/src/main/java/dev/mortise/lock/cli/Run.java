@@ -220,7 +220,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             return;
         }
         long start = System.nanoTime();
-        boolean told = false;
+        boolean terminated = false;
         boolean complained = false;
         while (true) {
             String left = guardianDied || lost ? null : guardian.sweep("0");
@@ -232,8 +232,8 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
                 return;
             }
             long waited = (System.nanoTime() - start) / 1_000_000;
-            if (!told) {
-                told = true;
+            if (!terminated) {
+                terminated = true;
                 guardian.sweep("TERM");
                 guardian.sweep("CONT");
             } else if (waited >= grace()) {

@@ -118,7 +118,7 @@ final class Tck implements SignalHandler {
             }
             throw e;
         }
-        tell(result, System.out);
+        print(result, System.out);
         return result.broken().isEmpty() ? 0 : BROKEN;
     }
 
@@ -148,7 +148,7 @@ final class Tck implements SignalHandler {
         return signalled();
     }
 
-    private void tell(TckRun.Result result, PrintStream out) {
+    private void print(TckRun.Result result, PrintStream out) {
         out.println(store.shown + ": " + result.held().size() + " rules hold, "
                 + result.broken().size() + " broken, " + result.notTested().size() + " not tested"
                 + (result.knownFailures().isEmpty()

@@ -34,7 +34,7 @@ final class Text {
         for (int i = 0; i < text.length(); ) {
             int c = text.codePointAt(i);
             i += Character.charCount(c);
-            if ((c >= 0x20 && c < 0x7f) || (c > 0x7f && !ASCII_ONLY && isSeen(c))) {
+            if ((c >= 0x20 && c < 0x7f) || (c > 0x7f && !ASCII_ONLY && isPrintable(c))) {
                 out.appendCodePoint(c);
             } else if (c == '\n' && i < text.length() && text.charAt(i) != '\n') {
                 // A driver's message may span several lines.
@@ -46,7 +46,7 @@ final class Text {
         return out.toString();
     }
 
-    private static boolean isSeen(int c) {
+    private static boolean isPrintable(int c) {
         return switch (Character.getType(c)) {
             // FORMAT includes the characters that reverse the direction of text.
             case Character.CONTROL,

@@ -54,7 +54,7 @@ class AllStoresTest {
     }
 
     @Test
-    void aLockInEachAtTheSameTime() throws Exception {
+    void holdsALockInEveryStoreAtOnce() throws Exception {
         List<Lease> leases = new ArrayList<>();
         List<LockClient> clients = new ArrayList<>();
         try {

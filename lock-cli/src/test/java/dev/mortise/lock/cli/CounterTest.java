@@ -28,7 +28,7 @@ class CounterTest {
     }
 
     @Test
-    void notOneIsLost() throws Exception {
+    void noUpdateIsLost() throws Exception {
         Path counter = Files.writeString(folder.resolve("counter"), "0\n");
         List<Process> all = new ArrayList<>();
         for (int i = 0; i < PROCESSES; i++) {

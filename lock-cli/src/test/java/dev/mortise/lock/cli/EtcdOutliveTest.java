@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on three members of etcd. */
 @Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
-class EtcdOutliveTest extends Outliving {
+class EtcdOutliveTest extends OutliveContract {
     private final EtcdCluster cluster = new EtcdCluster(3);
 
     @AfterEach
@@ -67,7 +67,7 @@ class EtcdOutliveTest extends Outliving {
 
     /** The lock works with one of three members down. */
     @Test
-    void aMinorityIsGone() throws Exception {
+    void worksWithoutAMinority() throws Exception {
         cluster.member(1).kill();
         Mortise next = next();
         assertThat(next.exit()).as(next.err()).isZero();

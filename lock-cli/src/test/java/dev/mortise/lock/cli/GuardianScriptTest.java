@@ -46,7 +46,7 @@ class GuardianScriptTest {
     private static final Duration SOON = Duration.ofSeconds(10);
 
     private final Processes processes = new Processes();
-    private final BlockingQueue<String> said = new LinkedBlockingQueue<>();
+    private final BlockingQueue<String> output = new LinkedBlockingQueue<>();
 
     @Parameter
     String shell;
@@ -88,14 +88,14 @@ class GuardianScriptTest {
         Thread reader = new Thread(() -> {
             try (BufferedReader lines =
                     new BufferedReader(new InputStreamReader(started.getInputStream(), StandardCharsets.US_ASCII))) {
-                lines.lines().forEach(said::add);
+                lines.lines().forEach(output::add);
             } catch (IOException | java.io.UncheckedIOException e) {
                 // The guardian closed its output.
             }
         });
         reader.setDaemon(true);
         reader.start();
-        assertThat(said.poll(10, TimeUnit.SECONDS)).isEqualTo("ready");
+        assertThat(output.poll(10, TimeUnit.SECONDS)).isEqualTo("ready");
     }
 
     @AfterEach
@@ -120,7 +120,7 @@ class GuardianScriptTest {
     }
 
     private Process guardian(Path temporary) throws IOException {
-        ProcessBuilder builder = processes.mark(new ProcessBuilder(
+        ProcessBuilder builder = processes.track(new ProcessBuilder(
                         "setsid",
                         "sh",
                         "-c",
@@ -135,13 +135,13 @@ class GuardianScriptTest {
         return DefaultSignals.start(builder);
     }
 
-    private void say(String line) throws IOException {
+    private void send(String line) throws IOException {
         in.write((line + "\n").getBytes(StandardCharsets.US_ASCII));
         in.flush();
     }
 
-    private String answer() throws InterruptedException {
-        return said.poll(10, TimeUnit.SECONDS);
+    private String response() throws InterruptedException {
+        return output.poll(10, TimeUnit.SECONDS);
     }
 
     /** Starts a shell script at the gate. Its {@code $1} is the file {@code out}. */
@@ -162,7 +162,7 @@ class GuardianScriptTest {
                 script,
                 "command",
                 out().toString()));
-        ProcessBuilder builder = processes.mark(new ProcessBuilder(words)
+        ProcessBuilder builder = processes.track(new ProcessBuilder(words)
                 .redirectErrorStream(true)
                 .redirectOutput(folder.resolve("noise").toFile()));
         builder.environment().put("ROLE", "command");
@@ -185,14 +185,14 @@ class GuardianScriptTest {
     }
 
     private void group(String reach) throws IOException {
-        say("group " + command.pid() + " " + Machine.stat(command.pid()).born + " " + reach);
+        send("group " + command.pid() + " " + Machine.stat(command.pid()).born + " " + reach);
     }
 
     /** Runs a command under a lease of this length, and returns the deadline. */
     private long run(long hundredths, String script) throws IOException {
         command(false, script);
         long end = Machine.uptime() + hundredths;
-        say("end " + end);
+        send("end " + end);
         group("all");
         awaitWritten("running");
         return end;
@@ -215,7 +215,7 @@ class GuardianScriptTest {
         // The command has opened the gate's pipe and waits.
         await().atMost(SOON).until(() -> Files.exists(Path.of("/proc/" + command.pid() + "/fd/4")));
         assertThat(written()).isEmpty();
-        say("end " + (Machine.uptime() + 1000));
+        send("end " + (Machine.uptime() + 1000));
         assertThat(written()).isEmpty();
         group("all");
         awaitWritten("running");
@@ -229,7 +229,7 @@ class GuardianScriptTest {
     @Test
     void endOfFileBeforeTheCommandIsKnown() throws Exception {
         command(false, "echo running >>$1; sleep 100");
-        say("end " + (Machine.uptime() + 1000));
+        send("end " + (Machine.uptime() + 1000));
         in.close();
         assertThat(command.waitFor(10, TimeUnit.SECONDS)).isTrue();
         assertThat(guardian.waitFor(10, TimeUnit.SECONDS)).isTrue();
@@ -255,9 +255,9 @@ class GuardianScriptTest {
 
     /** TERM is sent at end - grace and KILL at end - grace/3, which also stops grandchildren that ignore TERM. */
     @Test
-    void allIsGoneBeforeTheEnd() throws Exception {
+    void allProcessesAreKilledBeforeTheDeadline() throws Exception {
         long end = run(200, STUBBORN);
-        assertThat(answer()).isEqualTo("ended");
+        assertThat(response()).isEqualTo("ended");
         assertThat(Machine.uptime()).isGreaterThanOrEqualTo(end - GRACE);
         long gone = awaitCommandGone();
         assertThat(gone).isBetween(end - GRACE / 3, end + NOISE);
@@ -274,7 +274,7 @@ class GuardianScriptTest {
     }
 
     @Test
-    void stoppedCommandHearsTerm() throws Exception {
+    void stoppedCommandReceivesTerm() throws Exception {
         run(
                 200,
                 "trap 'echo term >>$1; exit 3' TERM; echo running >>$1; kill -s STOP $$; while :; do sleep 0.01; done");
@@ -283,29 +283,29 @@ class GuardianScriptTest {
 
     /** Each renewal moves the deadline, and the latest deadline applies. */
     @Test
-    void renewalsMoveTheEnd() throws Exception {
+    void renewalsMoveTheDeadline() throws Exception {
         long first = run(150, STUBBORN);
         long end = first;
         for (int i = 0; i < 4; i++) {
             end += 50;
-            say("end " + end);
+            send("end " + end);
         }
-        assertThat(answer()).isEqualTo("ended");
+        assertThat(response()).isEqualTo("ended");
         assertThat(Machine.uptime()).isGreaterThanOrEqualTo(end - GRACE);
         assertThat(awaitCommandGone()).isBetween(end - GRACE / 3, end + NOISE);
     }
 
     /** A deadline that waits in the pipe while the guardian is stopped does not move. */
     @Test
-    void endsAreAbsolute() throws Exception {
+    void deadlinesAreAbsolute() throws Exception {
         Processes.signal("STOP", guardian.pid());
         command(false, STUBBORN);
-        say("end " + (Machine.uptime() + GRACE + 50));
+        send("end " + (Machine.uptime() + GRACE + 50));
         group("all");
         long late = Machine.uptime() + 60;
         await().atMost(SOON).until(() -> Machine.uptime() > late);
         Processes.signal("CONT", guardian.pid());
-        assertThat(answer()).isEqualTo("ended");
+        assertThat(response()).isEqualTo("ended");
         awaitCommandGone();
         assertThat(written()).isEmpty();
     }
@@ -315,13 +315,13 @@ class GuardianScriptTest {
     void aStoppedGuardianEndsTheCommand() throws Exception {
         long end = run(200, STUBBORN);
         Processes.signal("STOP", guardian.pid());
-        say("end " + (end + 1000));
+        send("end " + (end + 1000));
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
     }
 
     /** If the guardian is killed, the watchdog stops the command at the last deadline that it received. */
     @Test
-    void theWatchOutlivesItsGuardian() throws Exception {
+    void watchdogOutlivesItsGuardian() throws Exception {
         long end = run(200, STUBBORN);
         guardian.destroyForcibly();
         assertThat(awaitCommandGone()).isBetween(end - GRACE / 3, end + NOISE);
@@ -337,12 +337,12 @@ class GuardianScriptTest {
 
     /** If the watchdog is killed, the guardian stops the command and exits at the next renewal. */
     @Test
-    void aKilledWatchIsNoticed() throws Exception {
+    void killedWatchdogIsNoticed() throws Exception {
         long end = run(300, STUBBORN);
         long watch = watch().pid();
         Processes.signal("KILL", watch);
         await().atMost(SOON).until(() -> "ZX".indexOf(Processes.state(watch)) >= 0);
-        say("end " + (end + 1000));
+        send("end " + (end + 1000));
         assertThat(guardian.waitFor(10, TimeUnit.SECONDS)).isTrue();
         assertThat(guardian.exitValue()).isNotZero();
         assertThat(awaitCommandGone()).isLessThan(end - GRACE);
@@ -350,14 +350,14 @@ class GuardianScriptTest {
 
     /** The watchdog checks the clock after each sleep, so a killed sleep does not stop the command early. */
     @Test
-    void aKilledSleepIsSleptAgain() throws Exception {
+    void killedSleepDoesNotMoveTheDeadline() throws Exception {
         long end = run(250, STUBBORN);
         for (int i = 0; i < 5; i++) {
             processes.alive().stream()
                     .filter(process -> process.line().matches("sleep [01]\\..*"))
                     .forEach(process -> Processes.signal("KILL", process.pid()));
         }
-        assertThat(answer()).isEqualTo("ended");
+        assertThat(response()).isEqualTo("ended");
         assertThat(Machine.uptime()).isGreaterThanOrEqualTo(end - GRACE);
         awaitCommandGone();
     }
@@ -375,7 +375,7 @@ class GuardianScriptTest {
 
     /** The guardian exits without waiting for the KILL time if TERM stopped every process. */
     @Test
-    void endOfFileIsQuickForCommandsThatHearTerm() throws Exception {
+    void endOfFileIsQuickIfTermSuffices() throws Exception {
         long end = run(2000, "trap 'echo term >>$1; exit 3' TERM; echo running >>$1; while :; do sleep 0.01; done");
         in.close();
         assertThat(command.waitFor()).isEqualTo(3);
@@ -386,7 +386,7 @@ class GuardianScriptTest {
 
     /** If mortise dies shortly before the deadline, KILL does not wait for the full grace period. */
     @Test
-    void endOfFileShortBeforeTheEnd() throws Exception {
+    void endOfFileShortlyBeforeTheDeadline() throws Exception {
         long end = run(150, STUBBORN);
         await().atMost(SOON).pollInterval(Duration.ofMillis(5)).until(() -> Machine.uptime() >= end - GRACE - 10);
         in.close();
@@ -394,21 +394,21 @@ class GuardianScriptTest {
     }
 
     /** Slows down {@code cat}, with which the guardian scans for processes, as an overloaded machine would. */
-    private void slowLooks() throws IOException {
+    private void slowScans() throws IOException {
         Path cat = Files.writeString(folder.resolve("cat"), "#!/bin/sh\n/bin/sleep 4\nexec /bin/cat \"$@\"\n");
         install(cat, "cat");
     }
 
     @Test
-    void slowLooksDoNotDelayTheKill() throws Exception {
-        slowLooks();
+    void slowScansDoNotDelayTheKill() throws Exception {
+        slowScans();
         long end = run(200, STUBBORN);
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
     }
 
     @Test
-    void slowLooksDoNotDelayTheKillAfterEndOfFile() throws Exception {
-        slowLooks();
+    void slowScansDoNotDelayTheKillAfterEndOfFile() throws Exception {
+        slowScans();
         long end = run(200, STUBBORN);
         in.close();
         assertThat(awaitCommandGone()).isLessThan(end + NOISE);
@@ -421,11 +421,11 @@ class GuardianScriptTest {
                 200,
                 "exec bash -c 'set -m; (trap \"\" TERM; sleep 100; sleep 100) & trap \"\" TERM; echo running >>$1;"
                         + " sleep 100; sleep 100' bash $1");
-        say("sweep 0");
-        String left = answer();
+        send("sweep 0");
+        String left = response();
         assertThat(left).startsWith("left ");
         assertThat(left.split(" ", -1)).hasSizeGreaterThanOrEqualTo(4);
-        assertThat(answer()).isEqualTo("ended");
+        assertThat(response()).isEqualTo("ended");
         assertThat(awaitCommandGone()).isLessThanOrEqualTo(end + NOISE);
     }
 
@@ -434,37 +434,37 @@ class GuardianScriptTest {
     void sweep() throws Exception {
         run(2000, "sleep 100 & sleep 101 & echo running >>$1");
         command.waitFor();
-        Process stranger =
-                processes.mark(new ProcessBuilder("setsid", "sleep", "100")).start();
-        say("sweep 0");
-        assertThat(answer().split(" ", -1)).hasSize(3);
-        say("sweep TERM");
-        assertThat(answer()).startsWith("left");
+        Process unrelated =
+                processes.track(new ProcessBuilder("setsid", "sleep", "100")).start();
+        send("sweep 0");
+        assertThat(response().split(" ", -1)).hasSize(3);
+        send("sweep TERM");
+        assertThat(response()).startsWith("left");
         await().atMost(SOON).until(() -> {
-            say("sweep 0");
-            return answer().equals("left");
+            send("sweep 0");
+            return response().equals("left");
         });
-        assertThat(stranger.isAlive()).isTrue();
-        assertThat(said).isEmpty();
+        assertThat(unrelated.isAlive()).isTrue();
+        assertThat(output).isEmpty();
     }
 
     /** {@code done} stops the guardian and the watchdog, but not the command. */
     @Test
     void done() throws Exception {
         run(2000, "echo running >>$1; sleep 100");
-        say("done");
+        send("done");
         assertThat(guardian.waitFor(10, TimeUnit.SECONDS)).isTrue();
         assertThat(guardian.exitValue()).isZero();
         await().atMost(SOON)
                 .until(() -> processes.alive().stream()
                         .noneMatch(process -> process.line().contains("guardian")));
         assertThat(processes.alive()).hasSizeBetween(1, 2).isEqualTo(processes.alive("ROLE=command"));
-        assertThat(said).isEmpty();
+        assertThat(output).isEmpty();
     }
 
     @Test
     void doneWithoutCommand() throws Exception {
-        say("done");
+        send("done");
         assertThat(guardian.waitFor(10, TimeUnit.SECONDS)).isTrue();
         processes.awaitNone(SOON);
     }
@@ -476,33 +476,33 @@ class GuardianScriptTest {
                 2000,
                 "trap 'echo int >>$1' INT; trap 'echo hup >>$1' HUP; (trap 'echo child >>$1; exit' INT; echo running >>$1;"
                         + " while :; do sleep 0.01; done); while :; do sleep 0.01; done");
-        say("signal INT");
+        send("signal INT");
         awaitWritten("int");
         awaitWritten("child");
-        say("signal HUP");
+        send("signal HUP");
         awaitWritten("hup");
     }
 
     /** A process that has reused the command's pid gets no signal. */
     @Test
-    void strangersAreNotTouched() throws Exception {
-        Process stranger =
-                processes.mark(new ProcessBuilder("setsid", "sleep", "100")).start();
-        await().atMost(SOON).until(() -> Machine.stat(stranger.pid()).session == stranger.pid());
-        say("end " + (Machine.uptime() + GRACE + 50));
-        say("group " + stranger.pid() + " " + (Machine.stat(stranger.pid()).born - 1) + " all");
-        say("sweep KILL");
-        assertThat(answer()).isEqualTo("left");
-        say("signal KILL");
-        assertThat(answer()).isEqualTo("ended");
+    void reusedPidGetsNoSignal() throws Exception {
+        Process unrelated =
+                processes.track(new ProcessBuilder("setsid", "sleep", "100")).start();
+        await().atMost(SOON).until(() -> Machine.stat(unrelated.pid()).session == unrelated.pid());
+        send("end " + (Machine.uptime() + GRACE + 50));
+        send("group " + unrelated.pid() + " " + (Machine.stat(unrelated.pid()).born - 1) + " all");
+        send("sweep KILL");
+        assertThat(response()).isEqualTo("left");
+        send("signal KILL");
+        assertThat(response()).isEqualTo("ended");
         in.close();
         assertThat(guardian.waitFor(10, TimeUnit.SECONDS)).isTrue();
-        assertThat(stranger.isAlive()).isTrue();
+        assertThat(unrelated.isAlive()).isTrue();
     }
 
     /** The command is stopped in time even if it has exhausted its user's process limit, so that nothing can fork. */
     @Test
-    void noProcessToBeHad() throws Exception {
+    void commandIsKilledAtTheProcessLimit() throws Exception {
         Path setpriv = Path.of("/usr/bin/setpriv");
         assumeTrue("root".equals(System.getProperty("user.name")) && Files.isExecutable(setpriv), "needs another user");
         // Pick an unused user id, because zombies of other tests count toward the limit.
@@ -517,14 +517,14 @@ class GuardianScriptTest {
                 "ulimit -u 40; exec \"$@\"",
                 "x");
         in.close();
-        said.clear();
+        output.clear();
         Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
         Files.setPosixFilePermissions(temporary, PosixFilePermissions.fromString("rwxrwxrwx"));
         prefix = other;
         start(guardian(temporary));
         command(false, "trap '' TERM; echo running >>$1; sleep 1; while :; do (trap '' TERM; exec sleep 50) & done");
         long end = Machine.uptime() + 600;
-        say("end " + end);
+        send("end " + end);
         group("all");
         awaitWritten("running");
         await().atMost(SOON).until(() -> processes.alive("ROLE=command").size() > 25);
@@ -536,12 +536,12 @@ class GuardianScriptTest {
     void alone() throws Exception {
         command(true, "trap '' TERM; echo running >>$1; sleep 100; sleep 100");
         long end = Machine.uptime() + 200;
-        say("end " + end);
+        send("end " + end);
         group("alone");
         awaitWritten("running");
-        say("sweep 0");
-        assertThat(answer()).isEqualTo("left " + command.pid());
-        assertThat(answer()).isEqualTo("ended");
+        send("sweep 0");
+        assertThat(response()).isEqualTo("left " + command.pid());
+        assertThat(response()).isEqualTo("ended");
         assertThat(command.waitFor()).isEqualTo(128 + 9);
         assertThat(Machine.uptime()).isBetween(end - GRACE / 3, end + NOISE);
     }
@@ -554,8 +554,8 @@ class GuardianScriptTest {
             Processes.signal(signal, guardian.pid());
             Processes.signal(signal, watch().pid());
         }
-        say("sweep 0");
-        assertThat(answer()).startsWith("left ");
+        send("sweep 0");
+        assertThat(response()).startsWith("left ");
         assertThat(watch()).isNotNull();
     }
 
@@ -577,21 +577,21 @@ class GuardianScriptTest {
      * If the shell's here-documents are not pipes, the guardian uses named pipes and deletes them before {@code ready}.
      */
     @Test
-    void pipesWithNames() throws Exception {
+    void namedPipes() throws Exception {
         oldShell();
         start(guardian(temporary));
         assertThat(temporary).isEmptyDirectory();
         long end = run(200, STUBBORN);
         end += 50;
-        say("end " + end);
-        assertThat(answer()).isEqualTo("ended");
+        send("end " + end);
+        assertThat(response()).isEqualTo("ended");
         assertThat(awaitCommandGone()).isBetween(end - GRACE / 3, end + NOISE);
         assertThat(temporary).isEmptyDirectory();
     }
 
     /** With named pipes, a killed guardian leaves no command waiting at the gate. */
     @Test
-    void pipesWithNamesAndAKilledGuardian() throws Exception {
+    void namedPipesWithAKilledGuardian() throws Exception {
         oldShell();
         start(guardian(temporary));
         command(false, "echo running >>$1; sleep 100");
@@ -612,7 +612,7 @@ class GuardianScriptTest {
 
     /** The guardian ignores a message that mortise's death truncated. */
     @Test
-    void halfALine() throws Exception {
+    void truncatedMessageIsIgnored() throws Exception {
         long end = run(200, STUBBORN);
         in.write(("end " + (end + 2000)).getBytes(StandardCharsets.US_ASCII));
         in.close();
@@ -621,7 +621,7 @@ class GuardianScriptTest {
 
     /** The command inherits none of the guardian's variables or file descriptors. */
     @Test
-    void commandSeesNothingOfThis() throws Exception {
+    void commandInheritsNothingFromTheGuardian() throws Exception {
         run(2000, "env >>$1; ls -l /proc/$$/fd >>$1; echo running >>$1; sleep 100");
         assertThat(written())
                 .doesNotContain("mortise_")

@@ -78,7 +78,7 @@ class LauncherTest {
     private Mortise tck(Processes processes, String classpath) throws Exception {
         String script = Path.of("..", "mortise").toAbsolutePath().toString();
         ProcessBuilder builder =
-                processes.mark(new ProcessBuilder(script, "tck", "outside://here", "--scenarios", "3"));
+                processes.track(new ProcessBuilder(script, "tck", "outside://here", "--scenarios", "3"));
         builder.directory(folder.toFile()).environment().put("CLASSPATH", classpath);
         Mortise run = Mortise.start(folder, builder);
         assertThat(run.process.waitFor(8, TimeUnit.MINUTES)).as(run::err).isTrue();

@@ -89,7 +89,7 @@ final class Mortise {
 
     /** Returns a builder whose default store is in this folder. */
     static ProcessBuilder builder(Processes processes, Path folder, String... arguments) {
-        ProcessBuilder builder = processes.mark(new ProcessBuilder(words(arguments)));
+        ProcessBuilder builder = processes.track(new ProcessBuilder(words(arguments)));
         builder.environment()
                 .keySet()
                 .removeIf(name -> name.startsWith("MORTISE_") && !name.startsWith("MORTISE_TEST"));

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 
 /** The command never outlives the lock on the default store, even if the guardian fails or a terminal sends signals. */
 @RealTime
-class OutliveTest extends Outliving {
+class OutliveTest extends OutliveContract {
     @Override
     List<String> store() {
         return List.of();
@@ -61,7 +61,7 @@ class OutliveTest extends Outliving {
         long since = Machine.uptime();
         Processes.signal("STOP", guardian(holder).pid());
         stop(holder);
-        assertHandedOver(holder, next, since);
+        assertNextTakesOver(holder, next, since);
         Processes.signal("CONT", holder.pid());
         assertThat(holder.exit()).isEqualTo(75);
     }
@@ -83,7 +83,7 @@ class OutliveTest extends Outliving {
         Mortise next = waiting();
         long since = Machine.uptime();
         guardian(holder).destroyForcibly();
-        assertHandedOver(holder, next, since);
+        assertNextTakesOver(holder, next, since);
         assertThat(holder.exit()).isEqualTo(70);
         assertThat(holder.err())
                 .isEqualTo("mortise: the guardian of the command was killed, and the command was ended\n");
@@ -99,7 +99,7 @@ class OutliveTest extends Outliving {
         Processes.signal("STOP", holder.pid());
         guardian.destroyForcibly();
         Processes.signal("KILL", holder.pid());
-        assertHandedOver(holder, next, since);
+        assertNextTakesOver(holder, next, since);
     }
 
     /** An interactive shell with job control, on its own pseudo-terminal. */
@@ -170,7 +170,7 @@ class OutliveTest extends Outliving {
         terminal.type("\u001a");
         await().atMost(Mortise.LONG).until(() -> Processes.state(mortise) == 'T');
         stopOutsideCommit(mortise);
-        assertHandedOver(terminal.script, next, since);
+        assertNextTakesOver(terminal.script, next, since);
         terminal.type("fg\necho code=$?.\n");
         terminal.script.awaitOut("code=75.");
         terminal.end();

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on PostgreSQL, by its default strategy: the advisory lock. */
 @Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
-class PostgresOutliveTest extends Outliving {
+class PostgresOutliveTest extends OutliveContract {
     private final PostgresServer server = new PostgresServer();
 
     @AfterEach

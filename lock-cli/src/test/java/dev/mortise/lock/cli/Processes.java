@@ -18,11 +18,11 @@ import java.util.UUID;
 final class Processes implements AutoCloseable {
     private static final String VARIABLE = "MORTISE_TEST_MARK";
 
-    private final String mark = UUID.randomUUID().toString();
+    private final String id = UUID.randomUUID().toString();
 
     /** Makes the builder's processes tracked. */
-    ProcessBuilder mark(ProcessBuilder builder) {
-        builder.environment().put(VARIABLE, mark);
+    ProcessBuilder track(ProcessBuilder builder) {
+        builder.environment().put(VARIABLE, id);
         return builder;
     }
 
@@ -41,16 +41,16 @@ final class Processes implements AutoCloseable {
                 try {
                     String environment =
                             "\0" + Files.readString(process.resolve("environ"), StandardCharsets.ISO_8859_1);
-                    if (!environment.contains("\0" + VARIABLE + "=" + mark + "\0")) {
+                    if (!environment.contains("\0" + VARIABLE + "=" + id + "\0")) {
                         continue;
                     }
-                    boolean all0 = true;
+                    boolean matches = true;
                     for (String text : texts) {
-                        all0 &= environment.contains("\0" + text + "\0");
+                        matches &= environment.contains("\0" + text + "\0");
                     }
                     long pid = Long.parseLong(process.getFileName().toString());
                     Machine.Stat stat = Machine.stat(pid);
-                    if (all0 && stat != null && stat.alive) {
+                    if (matches && stat != null && stat.alive) {
                         String line = Files.readString(process.resolve("cmdline"), StandardCharsets.ISO_8859_1)
                                 .replace('\0', ' ');
                         found.add(new Found(pid, line));

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on a majority of five servers. */
 @Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
-class RedlockOutliveTest extends Outliving {
+class RedlockOutliveTest extends OutliveContract {
     private final List<RedisServer> servers =
             Stream.generate(RedisServer::new).limit(5).collect(Collectors.toList());
 
@@ -54,7 +54,7 @@ class RedlockOutliveTest extends Outliving {
 
     /** The lock works with two of five servers down. */
     @Test
-    void aMinorityIsGone() throws Exception {
+    void worksWithoutAMinority() throws Exception {
         servers.get(1).kill();
         servers.get(3).signal("STOP");
         Mortise next = next();

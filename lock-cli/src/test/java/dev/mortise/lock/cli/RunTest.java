@@ -278,7 +278,7 @@ class RunTest {
 
     /** Commands under one name never overlap, and their tokens increase. */
     @Test
-    void oneAfterTheOther() throws Exception {
+    void commandsNeverOverlap() throws Exception {
         Path log = folder.resolve("log");
         List<Mortise> all = new ArrayList<>();
         for (int i = 0; i < 4; i++) {

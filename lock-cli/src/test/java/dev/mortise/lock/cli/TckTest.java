@@ -298,7 +298,7 @@ class TckTest {
             assertHolds(tck("test", server, "--replay", LATE));
             assertThat(Files.readString(report().resolve("report.json")))
                     .contains("a table in " + server.url("app") + ", behind JdbcFence");
-            assertPostgresIsLeft(server, schemas);
+            assertPostgresIsClean(server, schemas);
 
             Mortise run = tck("test", server);
             await().atMost(Mortise.LONG)
@@ -307,7 +307,7 @@ class TckTest {
             awaitErr(run, "scenarios");
             Processes.signal("INT", run.pid());
             assertThat(run.exit()).as(run.err()).isEqualTo(130);
-            assertPostgresIsLeft(server, schemas);
+            assertPostgresIsClean(server, schemas);
             assertThat(query(server, others)).isEqualTo(before);
 
             // A user who may not create the tables gets an error before the run starts.
@@ -320,7 +320,7 @@ class TckTest {
         }
     }
 
-    private static void assertPostgresIsLeft(PostgresServer server, String schemas) throws SQLException {
+    private static void assertPostgresIsClean(PostgresServer server, String schemas) throws SQLException {
         assertThat(query(server, schemas)).containsExactly("information_schema", "public");
         assertThat(query(server, "SELECT name FROM mortise_lock WHERE owner IS NOT NULL"))
                 .isEmpty();
@@ -342,10 +342,10 @@ class TckTest {
     }
 
     /** A wrong backend whose release always returns true. */
-    public static final class Boasting implements BackendProvider {
+    public static final class AlwaysReleases implements BackendProvider {
         private static final InMemoryBackend MEMORY = new InMemoryBackend();
 
-        public Boasting() {}
+        public AlwaysReleases() {}
 
         @Override
         public Map<String, Guarantees> schemes() {
@@ -397,7 +397,7 @@ class TckTest {
     @Slow("report wording")
     void broken() throws Exception {
         Path services = Files.createDirectories(folder.resolve("more/META-INF/services"));
-        Files.writeString(services.resolve(BackendProvider.class.getName()), Boasting.class.getName());
+        Files.writeString(services.resolve(BackendProvider.class.getName()), AlwaysReleases.class.getName());
         ProcessBuilder builder = Mortise.builder(
                 processes,
                 folder,

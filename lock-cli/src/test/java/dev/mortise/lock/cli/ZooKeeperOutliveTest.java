@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on one ZooKeeper. */
 @Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
-class ZooKeeperOutliveTest extends Outliving {
+class ZooKeeperOutliveTest extends OutliveContract {
     private final ZooKeeperServer server =
             new ZooKeeperServer("tickTime=200", "minSessionTimeout=400", "maxSessionTimeout=60000");
 
@@ -35,7 +35,7 @@ class ZooKeeperOutliveTest extends Outliving {
      * therefore also report an unacknowledged release.
      */
     @Override
-    void assertSaysNoMore(String err) {
+    void assertNoOtherError(String err) {
         if (err.lines().count() > 1) {
             assertThat(err).contains("did not acknowledge the release of x by");
         }

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
  * waits. The second must acquire within the store's declared bound, get a larger token, and find no process of the
  * first command, not even a grandchild that ignores TERM.
  */
-abstract class Outliving {
+abstract class OutliveContract {
     static final int LEASE = 4;
 
     /** Seconds added to time limits for a busy machine. The safety checks use the logged tokens, not these limits. */
@@ -108,7 +108,7 @@ abstract class Outliving {
     }
 
     /** Checks the second command. {@code since} is the uptime at which the fault was injected. */
-    void assertHandedOver(Mortise holder, Mortise next, long since) throws Exception {
+    void assertNextTakesOver(Mortise holder, Mortise next, long since) throws Exception {
         assertThat(next.exit()).as(next.err()).isZero();
         List<String> at = List.of(next.out().strip().split(" ", -1));
         long uptime = Long.parseLong(at.get(1).replace(".", ""));
@@ -150,7 +150,7 @@ abstract class Outliving {
         Mortise next = waiting();
         long since = Machine.uptime();
         Processes.signal("KILL", holder.pid());
-        assertHandedOver(holder, next, since);
+        assertNextTakesOver(holder, next, since);
     }
 
     /** The holder resumes after another process has taken the lock, and reports the loss. */
@@ -160,11 +160,11 @@ abstract class Outliving {
         Mortise next = waiting();
         long since = Machine.uptime();
         stop(holder);
-        assertHandedOver(holder, next, since);
+        assertNextTakesOver(holder, next, since);
         Processes.signal("CONT", holder.pid());
         assertThat(holder.exit()).isEqualTo(75);
         assertThat(errors(holder)).startsWith("mortise: the lock 'x' was lost while the command ran");
-        assertSaysNoMore(errors(holder));
+        assertNoOtherError(errors(holder));
     }
 
     /** Stops the holder. An override avoids moments at which a stopped client blocks the store. */
@@ -173,7 +173,7 @@ abstract class Outliving {
     }
 
     /** Checks the error output of a holder that resumed after it had lost the lock. */
-    void assertSaysNoMore(String err) {
+    void assertNoOtherError(String err) {
         assertThat(err).hasLineCount(1);
     }
 
