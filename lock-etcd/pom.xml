@@ -40,7 +40,7 @@
       <groupId>io.netty</groupId>
       <artifactId>netty-codec-http3</artifactId>
       <exclusions>
-        <!-- Unused native code, which Vert.x excludes too. -->
+        <!-- Unused native code, which Vert.x also excludes. -->
         <exclusion>
           <groupId>io.netty</groupId>
           <artifactId>netty-codec-native-quic</artifactId>
@@ -95,7 +95,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The etcd test servers, which other modules use too. -->
+            <!-- The etcd server fixtures, which other modules' tests also use. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

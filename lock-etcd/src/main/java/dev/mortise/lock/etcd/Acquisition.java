@@ -85,7 +85,7 @@ final class Acquisition {
         return claims.add(claim, limit);
     }
 
-    /** Returns null if the position was lost. */
+    /** Joins the queue and waits. Returns null if the claim lost its position. */
     private @Nullable Attempt attempt(ClaimState state, Deadline patience, Deadline whole)
             throws StoreFailure, InterruptedException {
         QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, state);

@@ -17,13 +17,13 @@ import org.jspecify.annotations.Nullable;
  */
 final class ClaimState {
 
-    /** Etcd leases that nobody renews, and that last until the hold's deadline. */
+    /** The two etcd leases, for key and marker, that are never renewed and last until the hold's deadline. */
     record Timer(long end, long length) {}
 
     /** The deadline of a granted claim that has a limit. */
     private long deadline;
 
-    /** Set before the keys are moved to it, because from then on they may end with it. */
+    /** Set before the keys are moved to the timer, because from then on they may expire with it. */
     private @Nullable Timer timer;
 
     private boolean onTimer;
@@ -136,8 +136,9 @@ final class ClaimState {
     }
 
     /**
-     * The start of a grant. Other claims keep the lease alive after this key has vanished, so the key must have been
-     * seen since then. A quarantine therefore always ends after the holder's deadline.
+     * Returns the time from which a grant counts. It is no later than the last read that showed the key, because other
+     * claims keep the etcd lease alive after this key has vanished. A quarantine therefore always ends after the
+     * holder's deadline.
      */
     synchronized long since() {
         return onTimer ? seen : Nanos.earlier(lease.since(), seen);
@@ -155,7 +156,7 @@ final class ClaimState {
         return over || revoked ? null : extend(since);
     }
 
-    /** One lease from {@code since}, but not beyond the timer. */
+    /** Grants one lease length from {@code since}, but not beyond the timer's end. */
     private Grant extend(long since) {
         long length = lease.nanos();
         long until = since + length;
@@ -183,7 +184,9 @@ final class ClaimState {
         return Math.max(untilDeadline(now), granted ? end - now : 0);
     }
 
-    /** Returns false if the claim has ended, has a timer already, or was renewed beyond this one meanwhile. */
+    /**
+     * Records the timer. Returns false if the claim has ended, already has a timer, or was renewed beyond {@code next}.
+     */
     synchronized boolean beginTimer(Timer next) {
         if (over || timer != null || (granted && !Nanos.reached(next.end(), end))) {
             return false;
@@ -192,7 +195,7 @@ final class ClaimState {
         return true;
     }
 
-    /** @param sent the send time of the request that moved the keys */
+    /** Records that the keys are on the timer. {@code sent} is the send time of the request that moved them. */
     synchronized void movedToTimer(long sent) {
         onTimer = true;
         seen(token, sent);
@@ -212,7 +215,7 @@ final class ClaimState {
         return true;
     }
 
-    /** A failed acquire may be repeated, so what it left stays until {@code keepUntil}. */
+    /** Ends an acquire. A failed acquire may be retried, so its keys stay until {@code keepUntil}. */
     synchronized void endAcquire(long keepUntil) {
         acquiring = false;
         if (heir) {
@@ -223,7 +226,7 @@ final class ClaimState {
     }
 
     /**
-     * Whether it is unknown if, and when, this claim replaced a holder. No time is then safe to delete its keys: the key
+     * Whether this is an heir whose takeover has an unknown outcome. Its keys can then never be deleted safely: the key
      * expires with its own lease, and the marker goes through the quarantine.
      */
     synchronized boolean isUnconfirmedHeir() {
@@ -255,7 +258,7 @@ final class ClaimState {
         releases++;
     }
 
-    /** As {@link #beginRelease}, unless the claim has ended. */
+    /** Calls {@link #beginRelease} and returns true, unless the claim has ended. */
     synchronized boolean beginDetach(long now) {
         if (expireIfDue(now) || revoked) {
             return false;
@@ -268,7 +271,7 @@ final class ClaimState {
         releases--;
     }
 
-    /** The keeper must not overtake a release, which would then report that the lock was lost. */
+    /** Whether the keeper may remove the claim. It must not overtake a release, which would then report a lost lock. */
     synchronized boolean isLeftToKeeper(long now) {
         return expireIfDue(now) && !acquiring && releases == 0;
     }
@@ -288,7 +291,7 @@ final class ClaimState {
         return revisionBound == 0 && token != 0 && !isInDoubt() ? token + 1 : revisionBound;
     }
 
-    /** The first bound stays, because a later one could cover the key of the owner's next state. */
+    /** Sets the revision bound once. A later bound could cover the key of the owner's next state. */
     synchronized void boundBy(long revision) {
         long known = revisionBound();
         revisionBound = known == 0 ? revision : known;

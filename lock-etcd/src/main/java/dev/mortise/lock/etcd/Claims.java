@@ -61,7 +61,7 @@ final class Claims {
         return add(claim, pool.take(Settings.seconds(claim), limit), false);
     }
 
-    /** As {@link #add}, for a claim that is to replace a holder. */
+    /** Registers a claim that will replace a holder, on an etcd lease of its own. See {@link #add}. */
     ClaimState addHeir(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
         return add(claim, pool.takeUnshared(Settings.seconds(claim), limit), true);
     }
@@ -200,7 +200,7 @@ final class Claims {
         StoredLayout keys =
                 StoredLayout.name(settings.prefix(), key).map(settings::keys).orElse(null);
         if (keys == null) {
-            return; // A tombstone.
+            return; // The key is a tombstone.
         }
         for (Entry entry : requests.read(Ops.key(key), limit)) {
             // Since the lease was read, the owner may have rejoined the queue, or the key may have become a ticket.
@@ -218,7 +218,10 @@ final class Claims {
         return List.of(Ops.delete(keys.of(claim.owner())), Ops.delete(keys.marker(claim.owner())));
     }
 
-    /** Drops a claim that has no keys. A tombstone keeps the claim's place on the lease, which bounds their number. */
+    /**
+     * Drops a claim that has no keys. A tombstone keeps the claim's slot on the lease, which limits the number of
+     * tombstones.
+     */
     void forget(ClaimState state) {
         if (states.remove(state.key(), state) && !state.isInDoubt()) {
             state.lease().freeKey();

@@ -33,7 +33,7 @@ import java.util.function.Consumer;
 final class EtcdBackend implements LockBackend, ServerVersions {
     static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1));
 
-    /** Opening has at least so long: a JVM that is new loads all of gRPC in it. */
+    /** The minimum time limit for opening, because a new JVM must first load gRPC's classes. */
     private static final Duration OPENING = Duration.ofSeconds(10);
 
     private final Requests requests;
@@ -63,7 +63,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         marks = new Marks(settings, requests);
     }
 
-    /** Looks whether the store can be used at all, and which leases it gives; closes this if not. */
+    /** Probes the store, reads its minimum lease and starts the keeper. Closes this backend on failure. */
     EtcdBackend opened() {
         boolean fine = false;
         try (Deadline limit =
@@ -89,7 +89,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     private static Guarantees guarantees(Duration shortest) {
-        // Not a restart without data: of all servers it loses everything, and of one it is not a member any more.
+        // A restart without data is not survived: if all servers lose their data the locks are gone, and a single wiped
+        // server is no longer a member.
         StoreEvent[] events = EnumSet.complementOf(EnumSet.of(StoreEvent.RESTART_WITHOUT_DATA))
                 .toArray(StoreEvent[]::new);
         return Guarantees.builder(Consistency.CONSENSUS)
@@ -178,7 +179,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
         }
     }
 
-    /** For tests: how many claims are known here. */
+    /** Returns the number of claims that this backend tracks. For tests. */
     int known() {
         return claims.all().size();
     }

@@ -19,20 +19,20 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * Lets the application's own transactions in etcd happen only while it holds a lock that is kept in the same etcd.
+ * Makes the application's own etcd transactions conditional on holding a lock in the same etcd cluster.
  *
  * <pre>{@code
- * Cmp held = fence.of("invoice-42", lease.token()).orElseThrow();    // once for a lease
+ * Cmp held = fence.of("invoice-42", lease.token()).orElseThrow();    // once per lease
  * client.getKVClient().txn().If(held).Then(Op.put(...)).commit();    // in each transaction
  * }</pre>
  *
- * <p>The comparison is that the holder's own key is there, as it was made with this token. A holder's key is the oldest of its
- * name from its grant on until it is gone, and nobody else is granted the lock before that. So a transaction that succeeds was
- * carried out while no other grant of the name existed, whatever the clocks say and however long the process was stopped; one
- * that is late fails its comparison. This is stronger than a check of tokens: nothing has to be stored beside what is protected.
+ * <p>The comparison checks that the holder's key still exists with the create revision of this token. That key is the
+ * oldest of its lock from the grant until its deletion, and the lock is not granted again before then. A transaction
+ * that succeeds therefore ran while no other grant of the lock existed, regardless of clocks and process pauses. A late
+ * transaction fails its comparison. Unlike a token check, this needs no stored token beside the protected data.
  *
- * <p>It proves nothing of anything outside that transaction. A comparison can be used for as long as the lease is renewed; after
- * that it is false for ever. Keeps no state; for any thread.
+ * <p>The comparison protects nothing outside its transaction. It stays valid across renewals, and is permanently false
+ * once the holder's key is deleted or has expired. This class is immutable and thread-safe.
  */
 public final class EtcdFence {
     private final Client client;
@@ -40,19 +40,22 @@ public final class EtcdFence {
     private final Duration timeout;
 
     /**
-     * For locks with the prefix {@code mortise}, that waits three seconds at most for an answer.
+     * Creates a fence for locks with the prefix {@code mortise}, with a timeout of three seconds.
      *
-     * @param client of the etcd that the lock is in, by whose transactions the comparisons are used; not closed
+     * @param client a client of the cluster that stores the locks, whose transactions will use the comparisons; the
+     *     fence does not close it
      */
     public EtcdFence(Client client) {
         this(client, StoredLayout.PREFIX, Duration.ofSeconds(3));
     }
 
     /**
-     * For locks with this prefix.
+     * Creates a fence for locks with the given prefix.
      *
-     * @param client as above; a namespace of its own would stand before the prefix
-     * @param timeout the longest that looking for the holder's key may take; positive
+     * @param client a client of the cluster that stores the locks; its namespace, if any, precedes the prefix
+     * @param prefix the key prefix of the locks
+     * @param timeout the time limit for reading the holder's key; must be positive
+     * @throws IllegalArgumentException if the prefix or the timeout is invalid
      */
     public EtcdFence(Client client, String prefix, Duration timeout) {
         this.client = Objects.requireNonNull(client, "client");
@@ -64,14 +67,14 @@ public final class EtcdFence {
     }
 
     /**
-     * What a transaction is to compare. Looks in the store for the key of the holder with this token: one read that a majority
-     * stands behind.
+     * Returns the comparison to add to a transaction. Finds the holder's key with one quorum read.
      *
      * @param name the lock's name
      * @param token the lease's token
-     * @return empty if the lock is not held with this token: the lease is over
-     * @throws IllegalArgumentException if the name or the token is none
-     * @throws LockStoreException if there was no answer in time, or something else than a lock
+     * @return the comparison, or empty if the lock is not held with this token
+     * @throws IllegalArgumentException if the name is invalid or the token is not positive
+     * @throws LockStoreException if the read fails or times out, or the stored value has an unknown format
+     * @throws InterruptedException if the thread is interrupted while it waits for the response
      */
     public Optional<Cmp> of(String name, long token) throws InterruptedException {
         StoredLayout keys = StoredLayout.of(prefix, Claim.requireName(name));

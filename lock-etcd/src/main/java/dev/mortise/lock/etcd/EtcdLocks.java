@@ -8,7 +8,7 @@ import java.time.Duration;
 import java.util.Objects;
 
 /**
- * Locks over the application's own jetcd client.
+ * Creates lock backends that use the application's own jetcd client.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(EtcdLocks.over(client)).build();
@@ -18,17 +18,18 @@ import java.util.Objects;
  * the call timeout whatever the client's own timeouts are. When a request gets no response, the client is made to open
  * new connections; its calls in progress continue.
  *
- * <p>The client stays the caller's, and is not closed. Its keys and their format are those of {@code etcd://}: users of both
- * exclude each other, unless the client has a namespace, which then stands before the prefix.
+ * <p>Closing the backend does not close the client. The keys and their format are the same as with {@code etcd://}, so
+ * both kinds of backend exclude each other. The exception is a client with a namespace, which precedes the prefix.
  */
 public final class EtcdLocks {
-    /** The longest that a client gives a call by itself. */
+    /** The largest call timeout that a {@code LockClient} chooses by default. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private EtcdLocks() {}
 
     /**
-     * Locks with the prefix {@code mortise}, for the default lease of 30 seconds or longer ones.
+     * Returns a backend with the prefix {@code mortise} and a call timeout of three seconds, which suits the default
+     * lease of 30 seconds and longer ones.
      *
      * @see #over(Client, String, BackendContext)
      */
@@ -37,12 +38,15 @@ public final class EtcdLocks {
     }
 
     /**
-     * Locks over this client. Asks the store at once whether it can be used; the servers' versions are not looked at.
+     * Returns a backend that uses this client. Checks immediately that the store is usable, but does not check the
+     * servers' versions.
      *
-     * @param prefix what all keys begin with, the same for all who shall exclude each other: 1 to 64 letters, digits and
-     *     {@code . _ : / -}, without two slashes together or one at the end
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
-     * @throws dev.mortise.lock.LockStoreException if the store cannot be used; says what to do
+     * @param prefix the start of all keys, which must be the same for all clients that share locks: 1 to 64 letters,
+     *     digits and {@code . _ : / -}, without a double or trailing slash
+     * @param context the lock client's ticker and call timeout; the timeout should be at most a quarter of the shortest
+     *     lease
+     * @throws IllegalArgumentException if the prefix is invalid
+     * @throws dev.mortise.lock.LockStoreException if the store is not usable; the message suggests a remedy
      */
     public static LockBackend over(Client client, String prefix, BackendContext context) {
         Objects.requireNonNull(client, "client");

@@ -14,7 +14,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Opens locks in etcd: {@code etcd://h1,h2,h3}, {@code etcds://h1,h2,h3} with TLS. Found by its scheme; not for users.
+ * Opens the backend for {@code etcd://h1,h2,h3} and, with TLS, {@code etcds://h1,h2,h3}. It is found by its URI scheme;
+ * applications do not use it directly.
  */
 public final class EtcdProvider implements BackendProvider {
     private static final String PLAIN = "etcd";

@@ -19,8 +19,9 @@ import java.util.Optional;
 /**
  * Turns a claim into a ticket, and lets an heir replace a claim. Thread-safe.
  *
- * <p>Both get an etcd lease of their own, so that they end without this client's help. The replaced holder may still be
- * working, as in a break. An heir's keys are therefore removed only by a release, or a full lease after the takeover.
+ * <p>A ticket and an heir each get their own etcd lease, so that they expire without this client's help. The replaced
+ * holder may still be working, as when its lock is broken. An heir's keys are therefore removed only by a release, or a
+ * full lease after the takeover.
  */
 final class Handover {
     private final Settings settings;
@@ -62,7 +63,7 @@ final class Handover {
     }
 
     private void moveToOwnLease(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
-        // A delayed create could otherwise bring the key back on the shared lease, with nobody to remove it.
+        // A delayed create could otherwise restore the key on the shared lease, and nothing would remove it.
         claims.settle(state, limit);
         long lease = requests.grant(state.lease().seconds()).await(limit).lease();
         if (!requests.txn(state.move(lease, lease)).await(limit).succeeded()) {
@@ -155,9 +156,9 @@ final class Handover {
     /**
      * Deletes every key of the name. Waiters must rejoin, because their tokens would be smaller than the heir's.
      *
-     * <p><b>The order matters.</b> A waiter takes the lock when its watch shows the last key ahead go, so it must see its
-     * own key go before the held one. The ranges leave out the heir's keys, because etcd refuses a transaction whose puts
-     * and deletes overlap.
+     * <p><b>The order matters.</b> A waiter takes the lock when its watch reports the deletion of the last key ahead,
+     * so it must see its own key deleted before the held one. The ranges leave out the heir's keys, because etcd
+     * refuses a transaction whose puts and deletes overlap.
      */
     private static List<RequestOp> clearQueue(String heldKey, ClaimState heir) {
         StoredLayout keys = heir.keys();
@@ -172,14 +173,17 @@ final class Handover {
         ClaimState replaced = claims.get(held.claim());
         if (replaced != null && replaced.token() == held.token()) {
             replaced.markOver();
-            // Otherwise the keeper cancels its delayed creates.
+            // A claim with unanswered creates stays, so that the keeper cancels them.
             if (!replaced.isInDoubt()) {
                 claims.forget(replaced);
             }
         }
     }
 
-    /** @param retry whether the lease is from an earlier call, and must start again */
+    /**
+     * Turns the heir's key into a grant. On a {@code retry}, the etcd lease is from an earlier call and is renewed
+     * first.
+     */
     private Optional<Grant> confirm(ClaimState heir, boolean retry, Deadline limit)
             throws StoreFailure, InterruptedException {
         QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, heir);

@@ -19,7 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Reads who holds one lock, or all locks with a prefix. A lock in quarantine has no holder. Thread-safe. */
+/** Reads the holder of one lock, or of all locks with a prefix. A lock in quarantine has no holder. Thread-safe. */
 final class Holders {
     private static final Logger LOG = System.getLogger(Holders.class.getName());
 
@@ -145,7 +145,7 @@ final class Holders {
                 Duration.ofSeconds(StoredLayout.seconds(key.value())));
     }
 
-    /** In seconds; 0 if it has ended since. */
+    /** Returns the remaining seconds of an etcd lease, or 0 if it has ended. */
     private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             return Math.max(0, requests.timeToLive(lease).await(limit).seconds());

@@ -112,7 +112,7 @@ final class LeasePool {
         void run() throws StoreFailure, InterruptedException;
     }
 
-    /** Runs the request, or waits for the thread that already does. The caller then rechecks its condition. */
+    /** Runs the request, or waits for the thread that is already running it. The caller then rechecks its condition. */
     private void once(Object key, Deadline limit, Request request) throws StoreFailure, InterruptedException {
         if (limit.isOver()) {
             throw Failures.late(requests.transport().server(), false, null);

@@ -62,7 +62,7 @@ final class Quarantine {
         }
     }
 
-    /** Whether a caller has lately met a dead client's marker, so that its other locks are likely to have orphans too. */
+    /** Whether a caller recently found a dead client's marker. That client's other locks probably have orphans too. */
     boolean isAlert() {
         return !alert.isOver();
     }
@@ -98,7 +98,7 @@ final class Quarantine {
                 .toList();
     }
 
-    /** Each lease must be granted after the read that showed the orphans. */
+    /** Moves the orphans to new etcd leases, which must be granted after the read that showed the orphans. */
     private void expire(List<Entry> orphans, Deadline limit) throws StoreFailure, InterruptedException {
         Map<Long, Long> leases = new HashMap<>();
         for (Entry orphan : orphans) {
@@ -116,7 +116,7 @@ final class Quarantine {
         }
     }
 
-    /** The first client wins, so that later ones cannot prolong the quarantine. */
+    /** Changes an orphan only if no other client has, so that later clients cannot prolong the quarantine. */
     private void update(Entry orphan, RequestOp change, Deadline limit) throws StoreFailure, InterruptedException {
         requests.txn(TxnRequest.newBuilder().addCompare(Ops.unchanged(orphan)).addSuccess(change))
                 .await(limit);

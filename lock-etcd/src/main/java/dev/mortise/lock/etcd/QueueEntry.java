@@ -150,7 +150,7 @@ final class QueueEntry {
         return Attempt.granted(state.grant(settings.now()));
     }
 
-    /** Keeps the lease alive, and reads the own key and {@code also} through a quorum. */
+    /** Keeps the lease alive, and reads the claim's key and {@code also} through a quorum. */
     private @Nullable Result confirm(RangeRequest.Builder also, Deadline limit)
             throws StoreFailure, InterruptedException {
         if (!state.isOnTimer() && !pool.refresh(state.lease(), limit)) {

@@ -14,7 +14,7 @@ import java.util.List;
  */
 record QueueView(List<Entry> ahead, long revision) {
 
-    /** How many claims a view holds completely. */
+    /** The largest number of claims ahead that a view can show completely. */
     static final int NEAR = 4;
 
     /** The limit of a read: two keys per claim, and one that shows whether there are more. */
@@ -22,7 +22,9 @@ record QueueView(List<Entry> ahead, long revision) {
 
     static final QueueView EMPTY = new QueueView(List.of(), 0);
 
-    /** From at most {@link #LIMIT} keys, sorted by revision in either direction. Refuses values of another format. */
+    /**
+     * Builds a view from at most {@link #LIMIT} keys, sorted by revision in either direction. Rejects unknown formats.
+     */
     static QueueView of(List<Entry> read, long revision) throws StoreFailure {
         for (Entry entry : read) {
             long unused = StoredLayout.seconds(entry.value());

@@ -17,23 +17,24 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Watches of whole lines, one for each name, shared by those of this client who wait for it and have few before them. Who enters
- * is told who is ahead; once all of them were seen to go, it is his turn, and he need not ask. That is certain because nobody
- * comes before him later, and because a watch tells all that happens after the revision at which it began, in that order.
+ * Watches on whole queues, one per name, shared by this client's waiters that have few claims ahead. A waiter learns
+ * which keys are ahead when it joins the queue. Once the watch has reported them all deleted, the waiter has the lock
+ * without another request. This is safe because no key can appear ahead later, and a watch reports every change after
+ * its first revision, in order.
  *
- * <p>One is kept after its last waiter, because the next one needs it before he enters. For any thread.
+ * <p>A watch stays open after its last waiter, so that it is already running when the next waiter joins. Thread-safe.
  */
 final class QueueWatches {
-    /** How many stay when nobody here waits by them. */
+    /** The number of watches above which unused ones are closed. */
     private static final int KEPT = 16;
 
-    /** So long after its last waiter it ends with the next key that goes. Until one goes it costs nothing. */
+    /** After this long without a waiter, a watch is closed at its next event. Until that event it costs nothing. */
     private static final long IDLE = TimeUnit.SECONDS.toNanos(3);
 
-    /** How many that went are remembered for each name: some go before the answer to the entering that saw them. */
+    /** The number of deletions remembered per name. An event can arrive before the response that listed its key. */
     private static final int REMEMBERED = 32;
 
-    /** Begins one; null where what a watch missed would not be known. */
+    /** Opens a watch. Returns null if the transport's watches can miss events unnoticed. */
     interface Opener {
         @Nullable
         KeyWatch watch(StoredLayout keys, KeyWatch.Departures to);
@@ -41,14 +42,16 @@ final class QueueWatches {
 
     private final Opener opener;
 
-    /** By the first key; the longest unused first. Guarded by this, as are all lines and places. */
+    /**
+     * The watches by their range's first key, least recently used first. Guarded by this, as are all queues and places.
+     */
     private final Map<String, WatchedQueue> lines = new LinkedHashMap<>();
 
     QueueWatches(Opener opener) {
         this.opener = opener;
     }
 
-    /** For one who has entered. Null if this store cannot be followed so. */
+    /** Registers a waiter whose key is in the queue. Returns null if the transport cannot watch a whole queue. */
     synchronized @Nullable Place join(StoredLayout keys, String own) {
         WatchedQueue line = lines.remove(keys.start());
         if (line == null || line.over) {
@@ -64,7 +67,7 @@ final class QueueWatches {
         return place;
     }
 
-    /** Ends the watch of this name, if nobody here waits by it. */
+    /** Closes the watch of this name, unless a waiter uses it. */
     synchronized void leave(StoredLayout keys) {
         WatchedQueue line = lines.get(keys.start());
         if (line != null && line.places.isEmpty()) {
@@ -73,14 +76,14 @@ final class QueueWatches {
         }
     }
 
-    /** A key that went. */
+    /** A deleted key, and the revision of its deletion. */
     private record Gone(String key, long revision) {}
 
     private final class WatchedQueue implements KeyWatch.Departures {
         private final List<Place> places = new ArrayList<>();
         private final Deque<Gone> last = new ArrayDeque<>();
 
-        /** All that went after this revision are remembered. */
+        /** Every deletion after this revision is remembered. */
         private long from = Long.MAX_VALUE;
 
         private boolean over;
@@ -126,7 +129,7 @@ final class QueueWatches {
         }
     }
 
-    /** Of one who waits, for his thread. */
+    /** One waiter's use of a watch. Used by the waiting thread only. */
     final class Place implements AutoCloseable {
         private final WatchedQueue line;
         private final String own;
@@ -139,13 +142,16 @@ final class QueueWatches {
             this.own = own;
         }
 
-        /** Waits until the store watches; false if it does not. */
+        /** Waits until the server has created the watch. Returns false if it has not. */
         boolean begun(Deadline limit) throws InterruptedException {
             KeyWatch watching = line.watching;
             return watching != null && watching.begun(limit);
         }
 
-        /** Whether it is told of all who go of those that were ahead then. */
+        /**
+         * Starts tracking the keys ahead in this view. Returns false if the watch may have missed a deletion since
+         * then.
+         */
         boolean follows(QueueView seen) {
             synchronized (QueueWatches.this) {
                 if (line.over || line.from > seen.revision()) {
@@ -158,7 +164,9 @@ final class QueueWatches {
             }
         }
 
-        /** What went before the line was read was seen there: the same key can have been made again. */
+        /**
+         * Handles a deletion. One from before the view's revision is ignored, because the key may have been recreated.
+         */
         private void see(Gone gone) {
             if (gone.revision() > revision) {
                 if (gone.key().equals(own)) {
@@ -169,7 +177,10 @@ final class QueueWatches {
             }
         }
 
-        /** Waits until all have gone. False if that is not known: he is no longer in the line himself, or the watch is over, or the time is. */
+        /**
+         * Waits until all keys ahead are deleted. Returns false if the waiter's own key is deleted, the watch ends or
+         * the deadline passes.
+         */
         boolean await(Deadline limit) throws InterruptedException {
             try {
                 Boolean mine = limit.await(turn);

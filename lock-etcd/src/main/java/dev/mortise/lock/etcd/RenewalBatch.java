@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class RenewalBatch {
 
-    /** Leases in flight. When time runs out, the earlier windows still count. */
+    /** The number of leases renewed at a time. When time runs out, the earlier windows still count. */
     private static final int WINDOW = 8;
 
     private record Held(Grant grant, ClaimState state) {}

@@ -41,7 +41,7 @@ record Settings(String prefix, BackendContext context) {
         return whole.part(budget());
     }
 
-    /** In whole seconds, as etcd counts them. */
+    /** Returns the claim's lease rounded up to whole seconds, which is etcd's unit. */
     static long seconds(Claim claim) {
         if (claim.lease().compareTo(LONGEST) > 0) {
             throw new IllegalArgumentException("lease must be at most " + LONGEST.toDays() + " days: " + claim.lease());

@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
  * while clients of layout 1 read only the claim keys.
  */
 final class StoredLayout implements KeyRange {
-    /** What stands before everything that Mortise keeps, if nothing else is asked for. */
+    /** The default prefix of all keys. */
     static final String PREFIX = "mortise";
 
     /** The version of the value format. */
@@ -63,7 +63,7 @@ final class StoredLayout implements KeyRange {
         return NameEncoding.encode(name, "/");
     }
 
-    /** The first key that an owner can have here. */
+    /** The inclusive start of the claim keys. */
     @Override
     public String start() {
         return start;
@@ -123,20 +123,20 @@ final class StoredLayout implements KeyRange {
         return start + owner;
     }
 
-    /** The owner whose key it is. */
+    /** Returns the owner of a claim key or marker. */
     String owner(String key) {
         return claimKey(key).substring(start.length());
     }
 
-    /** What stands in an owner's key. */
+    /** Returns the value of a claim key or marker. */
     static String value(long seconds) {
         return FORMAT + seconds;
     }
 
     /**
-     * The lease that a value tells, in seconds.
+     * Parses the lease length, in seconds, from a stored value.
      *
-     * @throws StoreFailure if it is of another format
+     * @throws StoreFailure if the value has another format
      */
     static long seconds(String value) throws StoreFailure {
         if (!isKnown(value)) {

@@ -1,4 +1,4 @@
-/** Locks in an etcd cluster: for what must not be held twice, and is still checked by its token. */
+/** The etcd backend, for locks that must never have two holders. Resources should still check the fencing token. */
 @NullMarked
 package dev.mortise.lock.etcd;
 

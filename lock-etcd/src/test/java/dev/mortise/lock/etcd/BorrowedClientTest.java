@@ -30,7 +30,9 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
-/** The application's jetcd client keeps its namespace, calls, watches and leases, and is left with none of ours. */
+/**
+ * The application's jetcd client keeps its namespace, calls, watches and leases, and the backend leaves no watch on it.
+ */
 @RealTime
 class BorrowedClientTest {
     private static final Duration LEASE = Duration.ofMinutes(10);

@@ -16,7 +16,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Load, slow responses, a stopped member and a full database. */
+/** Tests a running cluster under load, with slow responses, a stopped member and a full database. */
 @Slow("rules 8.1 to 8.6")
 class ClusterOperationTest {
     private static final String[] DEFAULTS = EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new);

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Nobody gets a lock before the deadline of a holder whose key vanished. */
+/** When a holder's key vanishes, no other client gets the lock before that holder's deadline. */
 @RealTime
 class EarlyRevocationTest {
     private static final Duration PATIENCE = Duration.ofMinutes(2);
@@ -37,7 +37,7 @@ class EarlyRevocationTest {
             List<Lease> leases = new ArrayList<>();
             List<CompletableFuture<Boolean>> overlaps = new ArrayList<>();
             for (int i = 0; i < 40; i++) {
-                // A client each, so that each lock has its own etcd lease.
+                // Each lock has its own client, and so its own etcd lease.
                 Lease lease =
                         clients.client(Via.URI, 15, follower).lock("lock-" + i).acquire();
                 leases.add(lease);

@@ -33,7 +33,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
-/** What is particular to locks in etcd, on one server. */
+/** Tests the behaviour that is specific to etcd, on one server. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class EtcdBackendTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
@@ -99,7 +99,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** One and a half of the default's election timeout, in whole seconds. */
+    /** etcd's minimum lease is 1.5 election timeouts, rounded up to whole seconds. */
     @Test
     void shortestLeaseOfDefaultSettingsIsTwoSeconds() throws Exception {
         try (EtcdServer server = new EtcdServer(EtcdServer.DEFAULT_ELECTIONS.toArray(new String[0]));
@@ -218,7 +218,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** Those of the client; the pool's and gRPC's are few, whatever is held. */
+    /** Counts the backend's and gRPC's threads, whose number must not grow with the locks held. */
     private static long threads() {
         return Thread.getAllStackTraces().keySet().stream()
                 .filter(thread -> thread.getName().startsWith("mortise-etcd")
@@ -226,7 +226,7 @@ class EtcdBackendTest {
                 .count();
     }
 
-    /** A pooled lease has been alive for a while; what is granted counts from its last proof of life. */
+    /** A grant on an existing shared lease counts from that lease's grant or last confirmed keep-alive. */
     @Test
     void sinceIsThatOfThePooledLease() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -276,7 +276,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** What removes the one key makes the next. */
+    /** The transaction that deletes one holder's key also creates the next holder's. */
     @Test
     void threadsOfOneClientTakeTurnsForOneTransactionEach() throws Exception {
         int threads = 8;
@@ -299,13 +299,14 @@ class EtcdBackendTest {
             for (FutureTask<Boolean> turns : all) {
                 turns.get();
             }
-            // Some are left for a machine that is busy, where a hold can be so long that the next one queues himself.
+            // The upper bound allows for a busy machine, where a hold can last so long that the next thread joins the
+            // store's queue itself.
             assertThat(store.server.calls("Txn") - transactions)
                     .isBetween(1L + 1L * threads * each, 3L * threads * each / 2);
         }
     }
 
-    /** A release enters the next one of its client if nobody else is in line, and leaves him out if somebody is. */
+    /** A release creates the key of the next local waiter only if no other claim is queued. */
     @Test
     void aReleaseEntersTheNextOneUnlessOthersWait() throws Exception {
         try (EtcdBackend backend = direct();
@@ -342,7 +343,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** Nobody is entered on a lease that has ended, nor by the release of a claim that had. */
+    /** A release creates no key if the next waiter's etcd lease has ended, or if the released key was already gone. */
     @Test
     void aReleaseEntersNobodyWhereAnythingHasEnded() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -392,7 +393,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** Whoever waits for a millisecond cannot tell a server that is silent, and all others wait by the same stream. */
+    /** A wait too short for a response must not replace the watch stream, which all other waiters share. */
     @Test
     void shortWaitsLeaveTheStreamAlone() throws Exception {
         try (EtcdBackend holder = direct();
@@ -412,11 +413,11 @@ class EtcdBackendTest {
         }
     }
 
-    /** Who waits is told by one watch of the whole line, which the first waiter began: nobody looks. */
+    /** Each client's first waiter starts a watch on the whole queue, so no waiter has to read the queue again. */
     @Test
     @RealTime
     void aHandOverBetweenClientsIsTwoTransactions() throws Exception {
-        // Where nobody else writes, or a first waiter would look whether he has missed something.
+        // The server is private, because other writes would make a first waiter read the queue for missed events.
         try (EtcdStore own = new EtcdStore();
                 EtcdBackend one = direct(own, Duration.ofSeconds(30));
                 EtcdBackend other = direct(own, Duration.ofSeconds(30))) {
@@ -435,12 +436,12 @@ class EtcdBackendTest {
                 FutureTask<Grant> wait = new FutureTask<>(
                         () -> waiter.acquire(claim, LONG).grant().orElseThrow());
                 Thread unused = EtcdStore.inAThread(wait);
-                // Each client's first wait begins its watch.
+                // Each client's first wait starts its watch.
                 await().atMost(LONG).until(() -> queued(own, "between") == 2);
                 long begun = watches + (i < 2 ? 1 : 0);
                 await().atMost(LONG).until(() -> own.server.messages("Watch") == begun);
                 if (i == 5) {
-                    // It is not from the past that they are told.
+                    // The watches do not depend on past revisions, so a compaction changes nothing.
                     own.server.post("/v3/kv/compaction", "{\"revision\":\"" + revision(own) + "\"}");
                 }
                 assertThat(holder.release(held.claim())).isTrue();
@@ -458,19 +459,19 @@ class EtcdBackendTest {
         }
     }
 
-    /** The store's revision, by its answer to a read. */
+    /** Returns the store's current revision, from the header of a read. */
     private static String revision(EtcdStore in) {
         String answer = in.server.post("/v3/kv/range", "{\"key\":\"" + EtcdServer.base64("any") + "\"}");
         return answer.replaceAll(".*\"revision\":\"(\\d+)\".*", "$1");
     }
 
-    /** Counted at a server that nobody else has used: one event, for the one who watches the key that went. */
+    /** A private server counts the events: there is one, for the waiter that watches the deleted key. */
     @Test
     @Slow("request counts under load")
     void aReleaseWakesOneOfAThousand() throws Exception {
         try (EtcdStore own = new EtcdStore();
                 EtcdBackend holder = direct(own, Duration.ofMinutes(1));
-                // A busy machine may take a while for a thousand at once.
+                // A busy machine can be slow to serve a thousand concurrent calls.
                 EtcdBackend crowd = direct(own, Duration.ofMinutes(10))) {
             Claim held = claim("crowd", Duration.ofMinutes(10));
             grant(holder, held);
@@ -491,7 +492,7 @@ class EtcdBackendTest {
                         failures.add(e);
                     }
                 }));
-                // Not all at once: a busy server would give up what it has not written to its disk after seconds.
+                // Start the waiters in batches, because a busy server times out writes that wait seconds for its disk.
                 int come = i + 2;
                 if (come % 50 == 0 || i == many - 1) {
                     await().atMost(Duration.ofMinutes(2)).untilAsserted(() -> {
@@ -500,7 +501,7 @@ class EtcdBackendTest {
                     });
                 }
             }
-            // Each has one watch, and none has two.
+            // Each waiter has exactly one watch.
             await().atMost(Duration.ofMinutes(2)).untilAsserted(() -> {
                 assertThat(failures).isEmpty();
                 assertThat(own.server.metric("etcd_debugging_mvcc_watcher_total"))
@@ -517,14 +518,14 @@ class EtcdBackendTest {
             assertThat(failures).isEmpty();
             assertThat(holder.holder("crowd").orElseThrow().owner())
                     .isEqualTo(next.get().owner());
-            crowd.close(); // Under all the others.
+            crowd.close(); // This ends the remaining waits.
             for (Thread thread : threads) {
                 thread.join();
             }
         }
     }
 
-    /** Those near the head are told of everyone who goes; whoever comes later watches the one before him alone. */
+    /** Waiters near the head are notified of every deletion. A waiter further back watches only its predecessor. */
     @Test
     void aReleaseTellsOnlyTheClientsNearTheHead() throws Exception {
         List<EtcdBackend> clients = new ArrayList<>();
@@ -641,7 +642,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** A lease that is alive says nothing of the key on it. */
+    /** A live etcd lease does not prove that a key on it still exists. */
     @Test
     void aRemovedKeyHasEndedThoughItsLeaseLives() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -656,7 +657,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** etcd answers a proof of life for it as if all were well, with zero seconds. */
+    /** etcd responds to a keep-alive for a revoked lease without an error, but with a TTL of zero. */
     @Test
     void aRevokedLeaseHasEnded() throws Exception {
         try (EtcdBackend backend = direct()) {
@@ -668,7 +669,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** Every call ends by the call timeout, with everything that it does inside it. */
+    /** The call timeout bounds the whole call, including its retries and cleanup. */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void noCallOutlastsItsTimeoutWhileTheServerIsFrozen() throws Exception {
@@ -709,7 +710,7 @@ class EtcdBackendTest {
                 } finally {
                     own.server.resume();
                 }
-                // And all is well again without anything being done about it.
+                // The backend recovers by itself.
                 await().atMost(LONG).ignoreExceptions().until(() -> !backend.release(grant.claim()));
                 Claim after = claim("frozen-after");
                 assertThat(grant(backend, after)).isNotNull();
@@ -732,7 +733,7 @@ class EtcdBackendTest {
         watch.assertWithin(timeout);
     }
 
-    /** What is still on its way when it was given up finds no lease any more. */
+    /** An acquire that is still in flight when its caller gives up must leave no key. */
     @Test
     void anAcquireThatArrivesAfterItsReleaseTakesNothing() throws Exception {
         try (EtcdStore own = new EtcdStore()) {
@@ -749,7 +750,7 @@ class EtcdBackendTest {
                                 LockStoreException.class,
                                 e -> assertThat(e.mayHaveTakenEffect()).isTrue());
                 own.network.requests(TcpProxy.Mode.PASS);
-                // It has arrived by now, before or after this: either way nothing stays.
+                // The delayed acquire arrives before or after this release. In both cases no key remains.
                 await().atMost(LONG).ignoreExceptions().until(() -> {
                     backend.release(late);
                     return true;
@@ -802,7 +803,7 @@ class EtcdBackendTest {
         }
     }
 
-    /** Keys of others, and names that are the beginning of each other. */
+    /** Locks are independent of foreign keys, and of names that are prefixes of each other. */
     @Test
     void namesDoNotMeet() throws Exception {
         try (EtcdBackend backend = direct()) {

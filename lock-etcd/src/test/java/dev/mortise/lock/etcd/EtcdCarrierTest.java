@@ -48,14 +48,15 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * What carries a claim fails: streams that end in silence, leases that somebody ends, answers that are lost, requests that
- * come too late, a history that is compacted. One client is beside the server, one behind a network that fails.
+ * Tests failures of connections and etcd leases: silent streams, revoked leases, lost responses, late requests and
+ * compacted history. The client {@code near} connects directly, and {@code far} through a proxy that injects the
+ * faults.
  */
 @RealTime
 class EtcdCarrierTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 
-    /** Each as often as it was when it was written. */
+    /** Whether to run more rounds of each test. */
     private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
@@ -104,7 +105,7 @@ class EtcdCarrierTest {
         return network.to(0);
     }
 
-    /** Keys of the lock, queued or live. */
+    /** Counts the claim keys of the lock, both the holder's and the waiters'. */
     private int keys() {
         return server.count(StoredLayout.of(StoredLayout.PREFIX, name).start());
     }
@@ -113,7 +114,7 @@ class EtcdCarrierTest {
         return StoredLayout.of(StoredLayout.PREFIX, grant.name()).of(grant.owner());
     }
 
-    /** In a call of its own, that fails in time and may have had effect. */
+    /** Asserts that the call fails within the call timeout and names the store, and returns the exception. */
     private static LockStoreException unanswered(ThrowingCallable call) {
         Throwable thrown = thrownInTime(call);
         assertThat(thrown).isInstanceOf(LockStoreException.class).hasMessageContaining("etcd://127.0.0.1:");
@@ -142,9 +143,12 @@ class EtcdCarrierTest {
                         renewal -> renewal.live().size() + renewal.ended().size() == 1);
     }
 
-    // ------------------------------------------------------------------------------------------ streams and leases
+    // Streams and leases
 
-    /** Again and again: each renewal ends in time, nothing is known of the lease, and it goes on when the network does. */
+    /**
+     * While responses are missing, each renewal ends in time with an unknown result. Renewal works again once the
+     * network does.
+     */
     @Test
     void aStreamThatEndsInSilence() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
@@ -175,7 +179,7 @@ class EtcdCarrierTest {
         assertThat(holds.release(far, hold)).isTrue();
     }
 
-    /** etcd answers a keep-alive of a lease that is gone with success and a length of zero. */
+    /** etcd responds to a keep-alive for a revoked lease with success and a TTL of zero. */
     @Test
     void aLeaseThatWasRevokedHasEnded() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -199,7 +203,7 @@ class EtcdCarrierTest {
         server.ctl("lease", "revoke", Long.toHexString(Long.parseLong(lease)));
     }
 
-    /** One proof of life for a lease proves no key on it. */
+    /** A successful keep-alive does not prove that a key on the lease still exists. */
     @Test
     void aKeyThatWasDeletedUnderALivingLeaseHasEnded() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -209,13 +213,13 @@ class EtcdCarrierTest {
         Renewal renewal = near.renew(List.of(hold.grant));
         assertThat(renewal.ended()).containsExactly(hold.grant);
         hold.until = Math.min(hold.until, next.given);
-        // Not that of the next one.
+        // This release must not affect the next holder.
         assertThat(near.release(hold.claim)).isFalse();
         assertThat(holds.renew(far, next)).isTrue();
         assertThat(holds.release(far, next)).isTrue();
     }
 
-    /** A key that somebody else made in its place is not the claim, even with its name: it has another revision. */
+    /** A key that was recreated under the same name has another create revision, and so is not the claim. */
     @Test
     void aKeyThatWasMadeAnewIsNotTheClaim() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -245,16 +249,16 @@ class EtcdCarrierTest {
         assertThat(keys()).isZero();
     }
 
-    // ------------------------------------------------------------------------------------------ waiting
+    // Waiting
 
-    /** The revision at which the wait began is not there any more. */
+    /** Compaction removes the revision at which the wait began. */
     @Test
     void theHistoryIsCompactedDuringAWait() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(25));
         compact();
-        // The watch is made anew, at a revision that is gone.
+        // This forces a new watch, after the original revision has been compacted.
         way().cut();
         compact();
         assertThat(holds.release(near, hold)).isTrue();
@@ -277,7 +281,7 @@ class EtcdCarrierTest {
         server.ctl("compact", revision);
     }
 
-    /** The release happens while the waiter's watch is broken, or in a black hole. */
+    /** The release happens while the waiter's connection is broken. */
     @Test
     void aReleaseThatTheWatchMissed() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -290,7 +294,7 @@ class EtcdCarrierTest {
         assertGrantedOrUnknown(wait, second);
     }
 
-    /** A waiter whose network failed has the lock, or no answer; and nothing is stuck. */
+    /** Asserts that a wait with a network fault ends in a result or a store exception, and leaves the lock usable. */
     private void assertGrantedOrUnknown(Future<Attempt> wait, Claim claim) throws Exception {
         try {
             Attempt attempt = wait.get(40, TimeUnit.SECONDS);
@@ -316,14 +320,14 @@ class EtcdCarrierTest {
         });
     }
 
-    /** ET-01: what waits outlives its own lease. A place in the queue that is gone is no grant. */
+    /** The waiter's etcd lease expires during the wait. A key that has left the queue must not be granted the lock. */
     @Test
     void aWaiterWhoseOwnLeaseEndedMeanwhile() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, SHORT);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
         way().requests(TcpProxy.Mode.DROP);
-        // Nothing of it is left but the waiter itself.
+        // The waiter's key expires while its call is still waiting.
         await().atMost(Duration.ofSeconds(15)).until(() -> keys() == 1);
         way().cut();
         way().heal();
@@ -341,7 +345,7 @@ class EtcdCarrierTest {
         await().until(() -> keys() == 0);
     }
 
-    /** The same, ended by an administrator under a network that works: it queues again, or says that it has no answer. */
+    /** An administrator deletes the waiter's key. The waiter rejoins the queue, or fails with a store exception. */
     @Test
     void aWaiterWhoseKeyWasDeleted() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -368,7 +372,7 @@ class EtcdCarrierTest {
         assertThat(holds.release(near, hold)).isTrue();
     }
 
-    /** ET-03: one that gave up is in nobody's way. */
+    /** A waiter whose patience ended does not block later waiters. */
     @Test
     void aWaiterThatGaveUpLeavesNothing() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -384,7 +388,7 @@ class EtcdCarrierTest {
         assertThat(keys()).isZero();
     }
 
-    // ------------------------------------------------------------------------------------------ answers that are lost
+    // Lost responses
 
     @Test
     void theAnswerToAnAcquireIsLost() throws Exception {
@@ -407,7 +411,7 @@ class EtcdCarrierTest {
         try {
             assertThat(far.renew(List.of(hold.grant)).ended()).isEmpty();
         } catch (LockStoreException e) {
-            // No answer.
+            // The renewal may fail for lack of a response.
         }
         network.mend();
         Renewal renewal = renewedSoon(far, hold.grant);
@@ -430,7 +434,7 @@ class EtcdCarrierTest {
         assertThat(keys()).isZero();
     }
 
-    /** The next one is of the same client, and would have heard of it by that answer. */
+    /** The next waiter belongs to the same client as the release whose response is lost. */
     @Test
     void theAnswerToAReleaseThatPassesIsLost() throws Exception {
         for (int i = 0; i < 5; i++) {
@@ -445,7 +449,7 @@ class EtcdCarrierTest {
         }
     }
 
-    /** It has entered the next one too, of whom nobody has heard. */
+    /** The release has also created the next waiter's key, but the client does not know that. */
     @Test
     void theAnswerToAReleaseThatEntersTheNextOneIsLost() throws Exception {
         int unanswered = 0;
@@ -467,7 +471,8 @@ class EtcdCarrierTest {
                 assertThat(released).isTrue();
                 assertThat(keys()).isEqualTo(passed.get() == null ? 0 : 1);
             }
-            // Else there was no lease for the next one in time, as on a busy machine: a plain release, too.
+            // In the remaining case, the next waiter got no etcd lease in time, as on a busy machine, and the release
+            // was a plain one.
             releaseSoon(far, hold.claim);
             releaseSoon(far, next);
             assertThat(keys()).isZero();
@@ -476,14 +481,16 @@ class EtcdCarrierTest {
         }
     }
 
-    /** It arrives when both have been released by others, and the name is free: nobody is entered. */
+    /**
+     * A delayed copy of the release arrives after both claims were released. It must not create the next waiter's key.
+     */
     @Test
     void aReleaseThatArrivesLateEntersNobody() throws Exception {
         try (Late late = new Late(server.port());
                 LockBackend slow = Ways.connect("etcd://127.0.0.1:" + late.port(), CALL_TIMEOUT, Map.of())) {
             Hold first = holds.sure(slow, name + "-else", LEASE);
             Hold second = holds.sure(slow, name, LEASE);
-            // There is a lease for the next one.
+            // This leaves a shared lease with room for the next waiter.
             assertThat(holds.release(slow, first)).isTrue();
             late.keepBack();
             Claim next = Holds.claim(name, LEASE);
@@ -506,8 +513,8 @@ class EtcdCarrierTest {
     }
 
     /**
-     * More clients than follow the line, and fewer by turns: who gives up, whose connection breaks or is silent, and who comes
-     * last all meet. Nobody has it twice, and nobody is forgotten.
+     * The queue is at times longer, and at times shorter, than a whole-queue watch allows, while waiters give up and
+     * connections break or stall. The lock never has two holders, and every client is served.
      */
     @Test
     @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST")
@@ -531,8 +538,7 @@ class EtcdCarrierTest {
                     way.mend();
                     TimeUnit.MILLISECONDS.sleep(RANDOM.nextInt(200));
                 }
-                // Ten threads with little patience: three grants for each client take a quarter of a minute when all is
-                // well.
+                // Ten threads with short patience need about 15 s for three grants per client, even without faults.
                 load.awaitService(Duration.ofMinutes(2));
             }
             await().atMost(Duration.ofSeconds(15)).until(() -> keys() == 0);
@@ -541,7 +547,7 @@ class EtcdCarrierTest {
         }
     }
 
-    /** Its turn comes while it is interrupted: granted, or gone without a trace. */
+    /** An interrupt races with the grant. The waiter either gets the lock or leaves no key. */
     @Test
     void aWaiterIsInterruptedWhenItsTurnComes() throws Exception {
         int granted = 0;
@@ -574,7 +580,7 @@ class EtcdCarrierTest {
         assertThat(granted).isBetween(1, 200);
     }
 
-    /** The wait is over, and nobody hears of it. */
+    /** The lock becomes free, and the response to the waiter's next request is lost. */
     @Test
     void theAnswerToAConfirmationIsLost() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -585,7 +591,7 @@ class EtcdCarrierTest {
         assertGrantedOrUnknown(wait, second);
     }
 
-    /** Every request that the client makes, each in its turn, has its answer lost. */
+    /** Each round loses the response to a different one of the client's requests. */
     @Test
     void anyAnswerIsLost() throws Exception {
         for (int skip = 0; skip < 8; skip++) {
@@ -603,9 +609,9 @@ class EtcdCarrierTest {
         }
     }
 
-    // ------------------------------------------------------------------------------------------ ghosts
+    // Late requests
 
-    /** It arrives when its owner has given it up, and has tried to release it. */
+    /** The acquire reaches the server after its caller has given up and tried to release it. */
     @Test
     void anAcquireThatArrivesAfterItsOwnerGaveUp() throws Exception {
         for (int i = 0; i < (THOROUGH ? 3 : 1); i++) {
@@ -614,7 +620,7 @@ class EtcdCarrierTest {
             unanswered(() -> far.acquire(claim, Duration.ZERO));
             unanswered(() -> far.release(claim));
             way().requests(TcpProxy.Mode.PASS);
-            // As the engine: again, until it is acknowledged.
+            // Retry the release until it is acknowledged, as the engine does.
             releaseSoon(far, claim);
             assertThat(far.release(claim)).isFalse();
             Hold next = holds.sure(near, name, LEASE);
@@ -626,7 +632,7 @@ class EtcdCarrierTest {
         }
     }
 
-    /** Its connection is gone by then, with the release behind it, and what comes late comes alone. */
+    /** The first copy of the acquire reaches the server after its connection has broken and the claim was released. */
     @Test
     void anAcquireThatArrivesAloneAfterItsConnectionIsGone() throws Exception {
         try (Late late = new Late(server.port());
@@ -638,7 +644,7 @@ class EtcdCarrierTest {
             assertThat(slow.acquire(claim, Duration.ZERO).grant())
                     .as("resent over a new connection")
                     .isPresent();
-            // The release goes over another connection, and overtakes it.
+            // The release uses another connection, and overtakes the delayed acquire.
             late.breakToClients();
             await().atMost(Duration.ofSeconds(20)).ignoreExceptions().until(() -> {
                 boolean unused = slow.release(claim);
@@ -653,9 +659,9 @@ class EtcdCarrierTest {
         }
     }
 
-    // ------------------------------------------------------------------------------------------ nothing is left
+    // Cleanup
 
-    /** ET-16, ET-17: neither keys nor watches nor threads, whatever it did; nor, after their length, leases. */
+    /** A closed client leaves no keys, watches or non-daemon threads, and its etcd leases expire. */
     @Test
     void aClientThatIsClosedLeavesNothing() throws Exception {
         near.close();
@@ -678,7 +684,7 @@ class EtcdCarrierTest {
         String start = StoredLayout.of(StoredLayout.PREFIX, name + "-").start();
         assertThat(server.count(start.substring(0, start.length() - 1))).isZero();
         assertThat(server.metric("etcd_debugging_mvcc_watcher_total")).isZero();
-        // Those without a key end by themselves.
+        // Unused etcd leases expire by themselves.
         await().atMost(Duration.ofSeconds(20)).until(() -> server.leases() <= leases);
         assertThatThrownBy(() -> far.acquire(Holds.claim(name, LEASE), Duration.ZERO))
                 .isInstanceOf(LockStoreException.class)
@@ -689,7 +695,10 @@ class EtcdCarrierTest {
                                 !thread.isDaemon() && thread.getName().matches("(?i).*(jetcd|vert|grpc|netty).*")));
     }
 
-    /** ET-15: closed from a thread of its own in the middle of everything: every call ends, and says why. */
+    /**
+     * Another thread closes the client while calls are in progress. Every call ends, and reports that the client is
+     * closed.
+     */
     @Test
     void aClientIsClosedWhileItIsUsed() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
@@ -715,7 +724,7 @@ class EtcdCarrierTest {
         assertThat(holds.release(near, hold)).isTrue();
     }
 
-    /** ET-14: with nobody there it is asked again after pauses, not all the time. */
+    /** The client pauses between connection attempts to a server that closes every connection. */
     @Test
     void nobodyIsThereAndItIsAskedWithPauses() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
@@ -727,7 +736,7 @@ class EtcdCarrierTest {
                         nobody.accept().close();
                         connections.incrementAndGet();
                     } catch (IOException e) {
-                        // Closed.
+                        // The server socket was closed.
                     }
                 }
             });

@@ -24,31 +24,27 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Several {@link EtcdServer}s that are one store, with a network between each two that can be cut. Killed, frozen and started
- * again one by one. For any thread, but for starting and ending members.
+ * A cluster of {@link EtcdServer}s, with a proxy between each pair of members so that they can be partitioned. Members
+ * can be killed, frozen and restarted individually. Thread-safe, except for starting and stopping members.
  */
 public final class EtcdCluster implements AutoCloseable {
     private final List<EtcdServer> members = new ArrayList<>();
     private final List<Gate> gates = new ArrayList<>();
 
-    /** By who connects, then to whom. */
+    /** The proxies, indexed by the connecting member and then by the target. */
     private final TcpProxy[][] network;
 
     /**
-     * Starts one.
+     * Starts a cluster.
      *
-     * @param size how many members
-     * @param settings as for {@link EtcdServer}, the same for all
+     * @param size the number of members
+     * @param settings the command-line arguments of every member; see {@link EtcdServer}
      */
     public EtcdCluster(int size, String... settings) {
         this(Collections.nCopies(size, Map.of()), settings);
     }
 
-    /**
-     * The same.
-     *
-     * @param environments of the members, one each
-     */
+    /** Starts a cluster with one member for each map of environment variables. */
     EtcdCluster(List<Map<String, String>> environments, String... settings) {
         int size = environments.size();
         network = new TcpProxy[size][size];
@@ -92,7 +88,9 @@ public final class EtcdCluster implements AutoCloseable {
         return members;
     }
 
-    /** All that do not run, side by side, because each answers only when most are there. Returns when all do. */
+    /**
+     * Starts all stopped members in parallel, because each needs a majority to respond. Returns when all are healthy.
+     */
     void startAll() {
         start(members);
     }
@@ -125,12 +123,12 @@ public final class EtcdCluster implements AutoCloseable {
         return List.copyOf(members);
     }
 
-    /** As a URI has them: {@code 127.0.0.1:1,127.0.0.1:2}. */
+    /** Returns the members' addresses in URI form: {@code 127.0.0.1:1,127.0.0.1:2}. */
     public String hosts() {
         return members.stream().map(member -> "127.0.0.1:" + member.port()).collect(Collectors.joining(","));
     }
 
-    /** Which member leads, of those that have a majority behind them; waits for one. */
+    /** Waits for a leader that has a majority, and returns its index. */
     public int leader() {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (System.nanoTime() < end) {
@@ -144,7 +142,7 @@ public final class EtcdCluster implements AutoCloseable {
         throw new AssertionError("no leader for a minute");
     }
 
-    /** The leader, which is not this one: that may not answer even to be asked. Waits for one. */
+    /** Waits for a leader other than the member {@code lost}, which is not queried because it may hang. */
     EtcdServer leaderBesides(int lost) {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (System.nanoTime() < end) {
@@ -158,7 +156,7 @@ public final class EtcdCluster implements AutoCloseable {
         throw new AssertionError("no other leader for a minute");
     }
 
-    /** By its own words; false if it is down, or hangs. */
+    /** Whether the member reports itself as the leader; false if it is down or hangs. */
     private boolean leads(int member) {
         try {
             return members.get(member).isLeader();
@@ -167,7 +165,7 @@ public final class EtcdCluster implements AutoCloseable {
         }
     }
 
-    /** Waits until all members that run answer, with a majority behind them. */
+    /** Waits until all running members are healthy. */
     public void awaitHealth() {
         members.stream().filter(EtcdServer::isAlive).forEach(EtcdServer::awaitHealth);
     }
@@ -177,7 +175,7 @@ public final class EtcdCluster implements AutoCloseable {
         Stream.of(network).flatMap(Stream::of).filter(Objects::nonNull).forEach(proxy -> proxy.delayReplies(by));
     }
 
-    /** Nothing more comes from it to the other members, or from them to it; clients still reach it. */
+    /** Drops all traffic between this member and the others. Clients can still reach it. */
     public void cutOff(int member) {
         for (int other = 0; other < members.size(); other++) {
             if (other != member) {
@@ -193,7 +191,7 @@ public final class EtcdCluster implements AutoCloseable {
         between.replies(TcpProxy.Mode.DROP);
     }
 
-    /** Ends what {@link #cutOff} did to it. */
+    /** Undoes {@link #cutOff}. */
     public void mend(int member) {
         for (int other = 0; other < members.size(); other++) {
             if (other != member) {
@@ -204,7 +202,7 @@ public final class EtcdCluster implements AutoCloseable {
     }
 
     private static void mend(TcpProxy between) {
-        // What has vanished would be missing in these.
+        // The existing connections have lost bytes, so they must be closed.
         between.cut();
         between.heal();
     }
@@ -232,8 +230,8 @@ public final class EtcdCluster implements AutoCloseable {
     }
 
     /**
-     * Where the other members reach one. A member has one address for all of them, so who connects is found out by the process
-     * that has the other end; and then goes on through the network of these two.
+     * The peer address of one member. All other members connect to the same address, so the gate identifies the caller
+     * by the process that owns the socket, and forwards the connection to the proxy for that pair.
      */
     private final class Gate {
         private final int to;
@@ -255,7 +253,7 @@ public final class EtcdCluster implements AutoCloseable {
                     Socket client = door.accept();
                     daemon(() -> connect(client));
                 } catch (IOException e) {
-                    // This is closed.
+                    // The gate was closed.
                 }
             }
         }
@@ -273,7 +271,7 @@ public final class EtcdCluster implements AutoCloseable {
                     copy(client, on);
                 }
             } catch (IOException e) {
-                // To its client it is a connection that breaks.
+                // The connecting member sees a broken connection.
             }
         }
 
@@ -292,7 +290,7 @@ public final class EtcdCluster implements AutoCloseable {
         thread.start();
     }
 
-    /** When one side ends, both do. */
+    /** Copies bytes, and closes both sockets when either ends. */
     private static void copy(Socket from, Socket to) {
         try (from;
                 to) {
@@ -303,11 +301,11 @@ public final class EtcdCluster implements AutoCloseable {
                 out.write(bytes, 0, n);
             }
         } catch (IOException e) {
-            // Both are closed.
+            // Both sockets are closed by now.
         }
     }
 
-    /** Which member's process has the connection between these two ports of the loopback; -1 for none. */
+    /** Returns the member whose process owns the connection between these two loopback ports, or -1. */
     private int member(int local, int remote) throws IOException {
         String ends = String.format(" 0100007F:%04X 0100007F:%04X ", local, remote);
         String inode = "";
@@ -335,7 +333,7 @@ public final class EtcdCluster implements AutoCloseable {
                         return true;
                     }
                 } catch (NoSuchFileException e) {
-                    // Closed since.
+                    // The descriptor was closed after the listing.
                 }
             }
             return false;

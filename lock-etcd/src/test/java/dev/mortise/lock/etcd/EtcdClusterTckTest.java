@@ -3,7 +3,9 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Locks in a cluster of three keep all rules of {@code docs/spec.md}, whichever member a client asks. */
+/**
+ * Checks the rules of {@code docs/spec.md} on three members, with clients on different members. The short run uses one.
+ */
 class EtcdClusterTckTest extends StoreTck {
     @Override
     protected Store store() {

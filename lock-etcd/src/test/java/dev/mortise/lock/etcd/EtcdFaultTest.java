@@ -29,9 +29,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * What befalls three members, or one client's way to them, and not the whole store, which the kit's faults do; under load.
- * Whatever happens, no holder counts on a lock that another one was granted, tokens are unique and in the order of holding, no lease ends before its time, and calls end in time. What is stated of
- * service is in {@link #SERVICE}.
+ * Tests faults of single members of a three-member cluster, and of one client's connections, under load. The kit covers
+ * faults of the whole store. In every test, no holder relies on a lock that was granted to another, tokens are unique
+ * and in holding order, and calls end in time. Leases do not end early, except after a leader's pause. {@link #SERVICE}
+ * bounds the time to recover.
  */
 @RealTime
 class EtcdFaultTest {
@@ -43,15 +44,15 @@ class EtcdFaultTest {
     private static final List<String> NAMES = List.of("fault/1", "fault/2", "fault/3", "fault/4");
 
     /**
-     * After a fault that leaves a majority, and after a heal, every client is granted locks again within this: the election,
-     * what is left of leases that nobody renews, which a new leader lengthens to their full length, and a busy machine.
+     * The time within which every client gets locks again, after a repair or a fault that leaves a majority. It covers
+     * the election, abandoned leases that the new leader resets to their full length, and a busy machine.
      */
     private static final Duration SERVICE = LEASE.multipliedBy(2).plusSeconds(14);
 
-    /** How long an election takes at most, with what {@link EtcdServer} sets, if nobody else stands. */
+    /** The longest uncontested election with the settings of {@link EtcdServer}. */
     private static final Duration ELECTION = Duration.ofSeconds(1);
 
-    /** Each as often as it was when it was written. */
+    /** Whether to run more rounds of each test. */
     private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
 
     private static EtcdCluster cluster;
@@ -87,7 +88,7 @@ class EtcdFaultTest {
         clients.add(own.connect(CALL_TIMEOUT));
     }
 
-    /** By clients that may be cut off one by one. */
+    /** Starts the load, on clients that can be disconnected individually. */
     private void load() {
         load = new Load(holds, clients, NAMES, LEASE, CALL_TIMEOUT, leasesMayEndEarly);
         load.awaitService(SERVICE);
@@ -110,7 +111,7 @@ class EtcdFaultTest {
         }
     }
 
-    /** As an upgrade does it. */
+    /** A rolling upgrade restarts the members in this way. */
     @Test
     void membersAreRestartedInTurn() throws Exception {
         load();
@@ -140,16 +141,16 @@ class EtcdFaultTest {
     }
 
     /**
-     * One that was frozen does not know of the next one, and answers what waited in its socket: etcd before 3.4.31 and 3.5.13
-     * says then that it has renewed a lease for its full length, of which the next leader never hears. What such a holder
-     * counts on must not be more than the next leader gives it.
+     * A frozen leader does not know its successor, and on resuming responds to the requests in its socket. Before
+     * 3.4.31 and 3.5.13, etcd then reports a full renewal that the new leader never sees. The holder must not rely on
+     * more time than the new leader gives its lease.
      */
     @Test
     void aLeaderThatIsNoneAnyMoreRenewsNothing() throws Exception {
         Duration lease = Duration.ofSeconds(20);
         Duration frozen = Duration.ofSeconds(4);
         int leader = cluster.leader();
-        // These know no other, and have a connection each.
+        // These clients know only the leader, and each has its own connection.
         Ways only = new Ways(List.of(cluster.member(leader)));
         ways.add(only);
         List<LockBackend> those = new ArrayList<>();
@@ -165,14 +166,14 @@ class EtcdFaultTest {
         try {
             next = cluster.leaderBesides(leader);
             TimeUnit.NANOSECONDS.sleep(frozen.toNanos());
-            // It is not told of the next one before it has answered.
+            // The old leader must not learn of its successor before it responds.
             cluster.cutOff(leader);
             for (int i = 0; i < 6; i++) {
                 LockBackend client = those.get(i);
                 Hold hold = held.get(i);
                 renewals.add(threads.submit(() -> holds.renew(client, hold)));
             }
-            // They are in its socket by then.
+            // Give the renewals time to reach the old leader's socket.
             TimeUnit.MILLISECONDS.sleep(300);
         } finally {
             cluster.member(leader).resume();
@@ -194,7 +195,7 @@ class EtcdFaultTest {
         }
     }
 
-    /** What is left of the lease of a key, in whole seconds, by the leader. */
+    /** Returns the remaining seconds of a key's lease, as this member reports them. */
     private static long left(EtcdServer member, String key) {
         String lease = field(member.ctl("get", key, "-w", "fields"), "Lease");
         String told = member.ctl("lease", "timetolive", Long.toHexString(Long.parseLong(lease)), "-w", "fields");
@@ -219,14 +220,17 @@ class EtcdFaultTest {
             try {
                 cluster.member(leader).ctl("move-leader", Long.toHexString(Long.parseUnsignedLong(id)));
             } catch (AssertionError e) {
-                // It leads no more.
+                // The member is no longer the leader.
             }
             TimeUnit.MILLISECONDS.sleep(100);
         }
         load.awaitService(SERVICE);
     }
 
-    /** Cut off from its peers, and not from its clients, which have no other: nothing is granted there, leader or not. */
+    /**
+     * A member that is cut off from its peers grants nothing to clients that know only that member, even if it was the
+     * leader.
+     */
     @Test
     void aServerIsCutOffFromItsPeers() throws Exception {
         int leader = cluster.leader();
@@ -242,7 +246,7 @@ class EtcdFaultTest {
                 there.awaitService(SERVICE);
                 cluster.cutOff(cut);
                 try {
-                    // What was under way is answered by then.
+                    // Wait for the requests in flight to finish.
                     TimeUnit.NANOSECONDS.sleep(CALL_TIMEOUT.plus(ELECTION).toNanos());
                     long before = there.grants(0);
                     load.awaitService(SERVICE);
@@ -269,7 +273,7 @@ class EtcdFaultTest {
         load.awaitService(SERVICE);
     }
 
-    /** One member is enough to reach them all. */
+    /** A client needs to reach only one member. */
     @Test
     void aClientIsCutOffFromAMajority() {
         load();
@@ -282,7 +286,7 @@ class EtcdFaultTest {
         load.awaitService(SERVICE);
     }
 
-    /** It is told of its loss before another one can have the lock; the others do not even notice. */
+    /** The client's lease ends before another client gets the lock, and the other clients keep working. */
     @Test
     @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutOffFromAll() throws Exception {
@@ -299,12 +303,12 @@ class EtcdFaultTest {
                 ways.get(0).blackHole(i);
             }
             Hold next = holds.sure(clients.get(1), "fault/cut", LEASE);
-            // By the clock; the callback comes when this machine gets round to it.
+            // isHeld() reads the clock, while the callback can be late on a busy machine.
             assertThat(lease.isHeld()).isFalse();
             await().until(lost::get);
             assertThat(next.token).isGreaterThan(lease.token());
             assertThat(holds.release(clients.get(1), next)).isTrue();
-            // The other clients go on meanwhile, and this one is let in again.
+            // The other clients are served meanwhile, and this one is served again after the repair.
             load.awaitService(SERVICE, 1, 3);
             own.mend();
             ways.get(0).mend();
@@ -315,7 +319,7 @@ class EtcdFaultTest {
         }
     }
 
-    /** A majority is gone: no answer, in time; and what was held by its token is held afterwards. */
+    /** Without a majority, calls fail in time. A lock that was held before is still held afterwards. */
     @Test
     @Slow("rules 6.2 and 6.4 under SERVER_KILLED")
     void aMajorityIsGoneAndComesBack() throws Exception {
@@ -329,7 +333,7 @@ class EtcdFaultTest {
                         () -> holds.take(client, Holds.claim("fault/other", LEASE), Duration.ZERO)))
                 .isNotNull();
         watch.assertWithin(CALL_TIMEOUT);
-        // Each by itself has no majority.
+        // Start both in parallel, because start() waits for a majority.
         Thread first = new Thread(cluster.member(0)::start);
         first.start();
         cluster.member(1).start();

@@ -20,15 +20,17 @@ import java.util.function.BooleanSupplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** What can befall one etcd, or several that are one store, and the way to them. */
+/** Injects faults into one etcd server or a cluster, and into the clients' connections. */
 class EtcdFaults implements Faults {
-    /** Less than the kit's call timeout for faults, so that a client that hears of it can still undo what it asked. */
+    /**
+     * Shorter than the kit's call timeout for faults, so that a client has time to undo its request after the break.
+     */
     private static final Duration BREAK = Duration.ofMillis(300);
 
     /** Longer than the kit's leases that are renewed through a fault. */
     private static final Duration STOPPED = Duration.ofSeconds(2);
 
-    /** A message of gRPC (a byte, and the length in four) that is a keep-alive or a revocation: field 1, a varint. */
+    /** Matches a gRPC keep-alive or revocation: a flag byte, a four-byte length, and then field 1 as a varint. */
     private static final Pattern OF_A_LEASE = Pattern.compile("\\x00{4}[\\x02-\\x0b]\\x08");
 
     private final List<EtcdServer> servers;
@@ -38,12 +40,12 @@ class EtcdFaults implements Faults {
     private final List<ClockShim.Clock> clocks;
 
     /**
-     * Of these.
+     * Creates the faults for these servers.
      *
-     * @param cluster null for a server that is alone
-     * @param networks between clients and servers, in the servers' order
-     * @param doors before the networks, where clients connect to
-     * @param clocks of the servers, in their order; empty if they cannot be stepped
+     * @param cluster null for a single server
+     * @param networks the proxies between clients and servers, in the servers' order
+     * @param doors the proxies that clients connect to, in front of {@code networks}
+     * @param clocks the servers' clocks, in the same order; empty if they cannot be stepped
      */
     EtcdFaults(
             List<EtcdServer> servers,
@@ -63,7 +65,7 @@ class EtcdFaults implements Faults {
         networks.forEach(each -> each.delayReplies(by));
     }
 
-    /** Of what names an owner, and of what names a lease alone. */
+    /** Loses the response to a request that contains an owner, or only a lease id. */
     @Override
     public BooleanSupplier loseReply() {
         return TcpProxy.loseReplyTo(
@@ -72,7 +74,7 @@ class EtcdFaults implements Faults {
                 networks);
     }
 
-    /** At the door, before the server has seen them. */
+    /** Holds all requests in the proxies, before the server sees them. */
     @Override
     public Optional<AutoCloseable> holdUp(String name) {
         networks.forEach(each -> each.requests(TcpProxy.Mode.HOLD));
@@ -144,7 +146,7 @@ class EtcdFaults implements Faults {
             }
             case DATA_OLD -> {
                 Path old = servers.get(0).snapshot();
-                // For what is granted after it.
+                // Leave time for grants that the snapshot does not contain.
                 TimeUnit.MILLISECONDS.sleep(200);
                 servers.forEach(EtcdServer::kill);
                 servers.forEach(each -> each.restore(old));
@@ -163,8 +165,8 @@ class EtcdFaults implements Faults {
     }
 
     /**
-     * All that a client asks goes over one connection, and what undoes it would never overtake it. So the connections break to
-     * the clients after a moment, which go on over new ones.
+     * Delays requests. A client sends everything over one connection, so an undo could never overtake its request. The
+     * connections are therefore closed on the clients' side after a moment, and the clients continue over new ones.
      */
     private AutoCloseable requestsAreLate() {
         doors.forEach(Late::keepBack);
@@ -173,7 +175,7 @@ class EtcdFaults implements Faults {
                     try {
                         TimeUnit.NANOSECONDS.sleep(BREAK.toNanos());
                     } catch (InterruptedException e) {
-                        // It is over sooner.
+                        // The fault is ending early.
                     }
                     doors.forEach(Late::breakToClients);
                 },
@@ -186,7 +188,7 @@ class EtcdFaults implements Faults {
         };
     }
 
-    /** Of one member, and others go on. */
+    /** Starts a fault of one member, while the others keep running. */
     private AutoCloseable begin(Fault fault, EtcdCluster all) throws InterruptedException {
         int leader = all.leader();
         boolean minority = fault.event() == StoreEvent.MINORITY_LOSS;
@@ -199,7 +201,7 @@ class EtcdFaults implements Faults {
         }
         all.leaderBesides(lost).awaitHealth();
         if (fault == Fault.LEADER_STOPPED) {
-            // For longer than leases that are renewed at the next leader, of which this one knows nothing.
+            // Outlast the leases that the new leader renews without the frozen one's knowledge.
             TimeUnit.NANOSECONDS.sleep(STOPPED.toNanos());
         }
         return () -> {

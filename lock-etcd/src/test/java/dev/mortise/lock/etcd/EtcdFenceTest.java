@@ -28,7 +28,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
-/** The application's own client of etcd: locks over it, and transactions that happen only while a lock is held. */
+/** Tests locks over the application's jetcd client, and transactions that succeed only while a lock is held. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class EtcdFenceTest {
     private static final Duration LONG = Duration.ofSeconds(30);
@@ -94,7 +94,7 @@ class EtcdFenceTest {
         }
     }
 
-    /** Who waits is no holder, though its key is there with its revision. */
+    /** A waiter's key exists and has a create revision, but gives no comparison. */
     @Test
     void aWaiterHasNone() throws Exception {
         EtcdFence fence = new EtcdFence(client);
@@ -147,7 +147,7 @@ class EtcdFenceTest {
                 .hasMessageContaining("timeout");
     }
 
-    /** The whole life of a claim, and both ways exclude each other. */
+    /** Runs a claim's whole life cycle, and checks that the two kinds of backend exclude each other. */
     @Test
     void anOwnClientLocksAsTheUriDoes() throws Exception {
         try (LockBackend mine = own();
@@ -174,7 +174,7 @@ class EtcdFenceTest {
             Grant next = theirs.acquire(other, LONG).grant().orElseThrow();
             release.join();
             assertThat(next.token()).isGreaterThan(grant.token());
-            // And the other way round, with mine waiting.
+            // Now the jetcd backend waits for the URI backend.
             Claim third = claim("own", Duration.ofSeconds(30));
             Thread hands = EtcdStore.inAThread(() -> {
                 Awaitility.await()
@@ -190,7 +190,7 @@ class EtcdFenceTest {
             assertThat(mine.release(third)).isFalse();
             assertThat(server.count("mortise//own/")).isZero();
         }
-        // It is the application's still.
+        // The application's client is still open.
         assertThat(client.getKVClient().get(bytes("x")).get(30, TimeUnit.SECONDS))
                 .isNotNull();
     }

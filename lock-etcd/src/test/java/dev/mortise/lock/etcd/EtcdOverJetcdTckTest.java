@@ -9,7 +9,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import io.etcd.jetcd.Client;
 import java.util.function.Consumer;
 
-/** The kit on {@link EtcdLocks#over}. */
+/** Runs the kit on {@link EtcdLocks#over}. */
 @Slow("a second run of the whole kit on this store")
 class EtcdOverJetcdTckTest extends StoreTck {
     @Override

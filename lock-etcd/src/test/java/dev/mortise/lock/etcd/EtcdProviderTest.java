@@ -13,7 +13,7 @@ import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** URIs, options, and what is looked at when a store is opened. */
+/** Tests URIs, options, and the checks that are made when a store is opened. */
 class EtcdProviderTest {
     private static LockBackend open(String uri) {
         return new EtcdProvider()
@@ -81,7 +81,7 @@ class EtcdProviderTest {
         }
     }
 
-    /** One of the names that is down does not keep the others from being used, nor does the order matter. */
+    /** A listed server that is down does not prevent the use of the others, in either order. */
     @Test
     void oneServerOfThoseNamedIsEnoughAndIsFoundByItsScheme() throws InterruptedException {
         try (EtcdServer server = new EtcdServer()) {

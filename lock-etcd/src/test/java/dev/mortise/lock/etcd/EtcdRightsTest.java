@@ -38,14 +38,14 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Who may lock: passwords, and the fewest rights with which everything works. */
+/** Tests passwords, and the minimal permissions with which every operation works. */
 @Slow("login and permission configuration")
 class EtcdRightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final String ROOT = "root:administrator";
 
-    /** As docs/stores/etcd.md lists them: to read and write what begins so. */
+    /** The key prefix that a user must be able to read and write, as docs/stores/etcd.md states. */
     private static final String RIGHTS = StoredLayout.PREFIX + "/";
 
     private static EtcdServer server;
@@ -71,12 +71,12 @@ class EtcdRightsTest {
         public void close() {}
     };
 
-    /** What jetcd and gRPC log is heard too. */
+    /** The root logger, so that the logs of jetcd and gRPC are captured too. */
     private final Logger log = Logger.getLogger("");
 
     @BeforeAll
     static void start() {
-        // How slowly passwords are checked is nothing that is tested here.
+        // The lowest bcrypt cost makes logins fast.
         server = new EtcdServer("--bcrypt-cost", "4");
         server.ctl("user", "add", ROOT);
         server.ctl("user", "grant-role", "root", "root");
@@ -129,7 +129,7 @@ class EtcdRightsTest {
         return backend.acquire(Holds.claim(name, LEASE), Duration.ZERO).grant().orElseThrow();
     }
 
-    /** All that a backend does, and all of it well. */
+    /** Runs every backend operation, and asserts that each succeeds. */
     private static void everything(LockBackend backend, String name) throws Exception {
         Grant held = acquire(backend, name);
         Claim second = Holds.claim(name, LEASE);
@@ -177,7 +177,7 @@ class EtcdRightsTest {
         }
     }
 
-    /** No right at all, the wrong place, only one of the two: which is missing is told, by what was tried. */
+    /** Read-only, write-only, misplaced and absent permissions each give an error that points to the documentation. */
     @Test
     void aMissingRightIsToldWithItsPlace() throws Exception {
         user("reader", "secret", "read", RIGHTS);
@@ -202,7 +202,9 @@ class EtcdRightsTest {
         }
     }
 
-    /** Taken away from a holder: he is told why he can renew and release no more, and has it again when the right is. */
+    /**
+     * A holder whose role is revoked gets a clear error from renew and release, and recovers when the role is restored.
+     */
     @Test
     void aRightThatIsTakenAway() throws Exception {
         user("former", "secret", "readwrite", RIGHTS);
@@ -267,7 +269,7 @@ class EtcdRightsTest {
         }
     }
 
-    /** Credentials where the server asks for none are no harm, and told: it is open to all. */
+    /** Credentials work on a server without authentication, and cause a warning. */
     @Test
     void aPasswordThatNobodyAskedForIsTold() throws Exception {
         try (EtcdServer open = new EtcdServer();
@@ -284,7 +286,7 @@ class EtcdRightsTest {
         }
     }
 
-    /** ET-12: the server forgets whom it knew, as it does after a while and when it is restarted. */
+    /** The server forgets its auth tokens when it restarts, as it also does when they expire. */
     @Test
     void anAuthTokenThatEndedIsAskedForAgain() throws Exception {
         try (LockBackend backend = open("user", "least", "password", "secret")) {
@@ -306,7 +308,10 @@ class EtcdRightsTest {
         }
     }
 
-    /** As does a change of its users: what a client had is old then, and is asked for again in the same call. */
+    /**
+     * A change of the server's users makes the client's auth token stale. The client logs in again within the same
+     * call.
+     */
     @Test
     void aChangeOfRightsDoesNotDisturb() throws Exception {
         try (LockBackend backend = open("user", "least", "password", "secret")) {
@@ -320,7 +325,7 @@ class EtcdRightsTest {
         }
     }
 
-    /** ET-13: whatever a name or a prefix looks like, it is one lock, and sees nobody else's keys. */
+    /** Each pair of prefix and name is a separate lock, whatever characters it has, and ignores foreign keys. */
     @Test
     void namesStayWithinTheirKeys() throws Exception {
         List<String> names = List.of(
@@ -350,7 +355,7 @@ class EtcdRightsTest {
         try (LockBackend one = open("user", "root", "password", "administrator", "prefix", "x");
                 LockBackend longer = open("user", "root", "password", "administrator", "prefix", "x/a");
                 LockBackend beside = open("user", "root", "password", "administrator", "prefix", "xx")) {
-            // An administrator's own keys, which are no claims.
+            // These are foreign keys, not claims.
             for (String key : List.of("x", "x/", "x/a", "x/ab", "x/a0", "x/a/b", "x0")) {
                 root("put", key, "somebody's");
             }
@@ -366,7 +371,7 @@ class EtcdRightsTest {
                             .isEmpty();
                 }
             }
-            // Each release ends one.
+            // Each release frees only its own lock.
             for (Grant grant : grants) {
                 assertThat(one.release(grant.claim())).isTrue();
                 assertThat(longer.holder(grant.name())).isPresent();

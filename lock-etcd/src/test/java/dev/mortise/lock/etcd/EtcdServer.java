@@ -18,19 +18,22 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * An etcd server of the tests' own: on free ports of the loopback, with its data in a temporary folder. Alone it is a whole
- * store; {@link EtcdCluster} puts several together. Its elections are quick, so that its shortest lease is one second, unless
- * its settings say otherwise. It ends with this JVM at the latest. For any thread, but for starting and ending it.
+ * An etcd server for tests, on free loopback ports and with its data in a temporary folder. It runs alone or as a
+ * member of an {@link EtcdCluster}. By default its elections are fast, so that its shortest lease is one second. It
+ * ends with this JVM at the latest. Thread-safe, except for starting and stopping.
  */
 public final class EtcdServer implements AutoCloseable {
-    /** Elections as quick as a busy machine allows; the shortest lease is one and a half of the timeout, in whole seconds. */
+    /**
+     * The fastest elections that a busy machine allows. The shortest lease is 1.5 election timeouts, rounded up to
+     * seconds.
+     */
     static final List<String> QUICK = List.of("--heartbeat-interval", "50", "--election-timeout", "650");
 
-    /** As etcd's own defaults are. */
+    /** etcd's default election settings. */
     public static final List<String> DEFAULT_ELECTIONS =
             List.of("--heartbeat-interval", "100", "--election-timeout", "1000");
 
-    /** In what a member tells of itself: its number, and that of whom it takes for the leader, if for anybody. */
+    /** Matches a member's id and its leader's id in a status response. */
     private static final Pattern LEADER = Pattern.compile("\"member_id\":\"(\\d+)\".*\"leader\":\"(\\d+)\"");
 
     private final ServerProcess process = new ServerProcess();
@@ -39,7 +42,7 @@ public final class EtcdServer implements AutoCloseable {
     private final List<String> settings;
     private final Map<String, String> environment;
 
-    /** For a member of a cluster: set by that. */
+    /** The members of the cluster, set by {@link #join}; empty for a single server. */
     private String peers = "";
 
     private int peerPort;
@@ -50,17 +53,16 @@ public final class EtcdServer implements AutoCloseable {
     private boolean secure;
 
     /**
-     * Starts one, alone.
+     * Starts a single server.
      *
-     * @param settings words of its command line over the defaults, {@code --cert-file FILE}, each word by itself; with
-     *     {@code --cert-file} it speaks TLS to its clients
+     * @param settings extra command-line arguments, one word each; {@code --cert-file} enables TLS for clients
      */
     public EtcdServer(String... settings) {
         this("one", List.of(settings), Map.of());
         start();
     }
 
-    /** Does not start it. */
+    /** Creates a server without starting it. */
     EtcdServer(String name, List<String> settings, Map<String, String> environment) {
         this.name = name;
         this.settings = List.copyOf(settings);
@@ -68,20 +70,23 @@ public final class EtcdServer implements AutoCloseable {
         secure = settings.contains("--cert-file");
     }
 
-    /** Before it starts: all members as {@code a=http://…,b=http://…}, and where the others reach this one. */
+    /**
+     * Makes this server a cluster member. Call before starting it; {@code all} has the form
+     * {@code a=http://…,b=http://…}.
+     */
     void join(String all, int ownPeerPort, int advertised) {
         peers = all;
         peerPort = ownPeerPort;
         advertisedPeerPort = advertised;
     }
 
-    /** Starts it again, on the ports that it had and with the data that is left. Returns when it answers. */
+    /** Starts the server, with its previous ports and data if it ran before. Returns when it is healthy. */
     public void start() {
         launch();
         awaitHealth();
     }
 
-    /** The same, and does not wait: a member answers when most of the others are there. */
+    /** Starts the process without waiting until it is healthy, for which a member needs a majority. */
     void launch() {
         process.start(this::command, () -> metrics().contains("etcd_server_is_leader"));
     }
@@ -137,7 +142,7 @@ public final class EtcdServer implements AutoCloseable {
         }
     }
 
-    /** Whether it answers, with a majority behind it. */
+    /** Whether the server responds and has a majority. */
     public boolean isHealthy() {
         try {
             return get("/health").contains("true");
@@ -146,7 +151,7 @@ public final class EtcdServer implements AutoCloseable {
         }
     }
 
-    /** Where its clients connect to. */
+    /** The client port. */
     public int port() {
         return port;
     }
@@ -159,32 +164,32 @@ public final class EtcdServer implements AutoCloseable {
         return process.isAlive();
     }
 
-    /** Where its data and its log are. */
+    /** The folder with the server's data and log. */
     public Path folder() {
         return folder;
     }
 
-    /** What it wrote to its log. */
+    /** Returns the contents of the server's log. */
     public String log() {
         return process.log();
     }
 
-    /** Whether it takes itself for the leader. One that is cut off does so for a while. */
+    /** Whether the server considers itself the leader. A partitioned leader does so for a while. */
     public boolean isLeader() {
         if (secure) {
             return metric("etcd_server_is_leader") == 1;
         }
-        // All metrics are 150 kB, which is too much for what is asked again and again until there is a leader.
+        // The metrics are 150 kB, which is too much for a method that is polled.
         Matcher status = LEADER.matcher(post("/v3/maintenance/status", "{}"));
         return status.find() && status.group(1).equals(status.group(2));
     }
 
-    /** All of its metrics, as text. */
+    /** Returns all metrics, as text. */
     public String metrics() {
         return get("/metrics");
     }
 
-    /** Its version, such as 3.4.23. */
+    /** Returns the server's version, such as 3.4.23. */
     public String version() {
         return ctl("endpoint", "status", "-w", "fields")
                 .lines()
@@ -195,9 +200,9 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     /**
-     * The sum of all metrics that begin so.
+     * Returns the sum of all metrics whose lines start with this text.
      *
-     * @param start name, brace and first labels, such as grpc_server_started_total, {, grpc_method="Txn"
+     * @param start a metric's name, optionally followed by the opening brace and the first labels
      */
     public double metric(String start) {
         double sum = 0;
@@ -209,12 +214,17 @@ public final class EtcdServer implements AutoCloseable {
         return sum;
     }
 
-    /** How many calls of this name ({@code Txn}, {@code Range}, {@code LeaseGrant}) were begun at this server. */
+    /**
+     * Returns how many calls of this gRPC method ({@code Txn}, {@code Range}, {@code LeaseGrant}) the server has
+     * started.
+     */
     public long calls(String method) {
         return (long) metric("grpc_server_started_total{grpc_method=\"" + method + "\"");
     }
 
-    /** How many messages of this name ({@code LeaseKeepAlive}, {@code Watch}) came to this server. */
+    /**
+     * Returns how many messages of this gRPC method ({@code LeaseKeepAlive}, {@code Watch}) the server has received.
+     */
     public long messages(String method) {
         return (long) metric("grpc_server_msg_received_total{grpc_method=\"" + method + "\"");
     }
@@ -224,9 +234,9 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     /**
-     * One request to its JSON gateway, as one without TLS and users has it.
+     * Sends one request to the JSON gateway. Works only without TLS and authentication.
      *
-     * @param path as {@code /v3/kv/deleterange}
+     * @param path for example {@code /v3/kv/deleterange}
      */
     public String post(String path, String json) {
         return http("POST", "http://127.0.0.1:" + port + path, json);
@@ -252,7 +262,7 @@ public final class EtcdServer implements AutoCloseable {
         post("/v3/kv/deleterange", "{\"key\":\"" + base64(start) + "\",\"range_end\":\"" + base64(end) + "\"}");
     }
 
-    /** How many keys begin so. */
+    /** Counts the keys with this prefix. */
     public int count(String start) {
         String after = start.substring(0, start.length() - 1) + (char) (start.charAt(start.length() - 1) + 1);
         String answer = post(
@@ -262,7 +272,7 @@ public final class EtcdServer implements AutoCloseable {
         return at < 0 ? 0 : Integer.parseInt(answer.substring(at + 9, answer.indexOf('"', at + 9)));
     }
 
-    /** How many leases there are, used or not. */
+    /** Counts the etcd leases, including those without keys. */
     public int leases() {
         return post("/v3/lease/leases", "{}").split("\"ID\"", -1).length - 1;
     }
@@ -302,10 +312,11 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     /**
-     * What its command line tool prints.
+     * Runs {@code etcdctl} against this server, and returns its output.
      *
-     * @param words as {@code user add ...}; with {@code --cacert} and so on where it speaks TLS
-     * @throws AssertionError if it fails
+     * @param words the arguments, such as {@code user add ...}; a TLS server also needs {@code --cacert} and related
+     *     options
+     * @throws AssertionError if the command fails
      */
     public String ctl(String... words) {
         List<String> command = new ArrayList<>(List.of(program("etcdctl")));
@@ -331,34 +342,34 @@ public final class EtcdServer implements AutoCloseable {
         }
     }
 
-    /** Stops it at once, as a machine that hangs; its connections stay. */
+    /** Suspends the process with SIGSTOP, like a hung machine. Its connections stay open. */
     public void freeze() {
         process.signal("STOP");
     }
 
-    /** Lets it go on. */
+    /** Undoes {@link #freeze}. */
     public void resume() {
         process.signal("CONT");
     }
 
-    /** By SIGKILL: memory is lost, files stay. */
+    /** Kills the process with SIGKILL. Its files remain. */
     public void kill() {
         process.kill();
     }
 
-    /** By SIGTERM, at which a leader hands over first. */
+    /** Stops the process with SIGTERM. A leader first transfers its leadership. */
     public void stop() {
         process.stop("TERM");
     }
 
-    /** What it has in it now, as one file for {@link #restore}. */
+    /** Saves a snapshot for {@link #restore}, and returns its file. */
     Path snapshot() {
         Path file = folder.resolve("snapshot" + System.nanoTime());
         ctl("snapshot", "save", file.toString());
         return file;
     }
 
-    /** While it does not run: all of its data is gone. */
+    /** Deletes all data. The server must be stopped. */
     void loseData() {
         ServerProcess.delete(folder.resolve("data"));
     }
@@ -372,7 +383,7 @@ public final class EtcdServer implements AutoCloseable {
         start();
     }
 
-    /** While it does not run: its data is what was in that snapshot, of this server or of another member. */
+    /** Replaces the data with a snapshot of this or another member. The server must be stopped. */
     void restore(Path snapshot) {
         loseData();
         String all = peers.isEmpty() ? name + "=http://127.0.0.1:" + peerPort : peers;

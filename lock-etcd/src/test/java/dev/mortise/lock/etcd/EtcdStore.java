@@ -19,18 +19,18 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
-/** One etcd, or members that are one store, each behind a network that fails as it is told. */
+/** The kit's store: one etcd server or a cluster, with a fault-injecting proxy in front of each server. */
 final class EtcdStore implements Store {
-    /** Longer than the latest end of the kit's leases: it holds requests up for that long. */
+    /** Must outlast the kit's leases, because the kit holds requests until a lease has ended. */
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
-    /** The only one, or the first of several. */
+    /** The only server, or the first member. */
     final EtcdServer server;
 
     final TcpProxy network;
     private final List<TcpProxy> networks = new ArrayList<>();
 
-    /** Before the networks, and where clients connect to. */
+    /** The proxies that clients connect to, in front of {@link #networks}. */
     private final List<Late> doors = new ArrayList<>();
 
     private final List<EtcdServer> servers;
@@ -41,17 +41,17 @@ final class EtcdStore implements Store {
     final EtcdFaults faults;
     private final AtomicInteger clients = new AtomicInteger();
 
-    /** One whose clock is the machine's. */
+    /** Starts a single server that uses the machine's clock. */
     EtcdStore(String... settings) {
         this(0, Optional.empty(), settings);
     }
 
-    /** Three, whose clocks can be stepped. */
+    /** Starts a cluster of three members whose clocks can be stepped. */
     static EtcdStore three() {
         return new EtcdStore(3, ClockShim.compiled());
     }
 
-    /** @param members 0 for a server that is alone */
+    /** Starts a cluster, or a single server if {@code members} is 0. */
     private EtcdStore(int members, Optional<ClockShim> shim, String... settings) {
         this.shim = shim;
         int processes = Math.max(1, members);
@@ -77,7 +77,7 @@ final class EtcdStore implements Store {
         faults = new EtcdFaults(servers, cluster, networks, doors, clocks);
     }
 
-    /** The same servers, behind networks of its own. */
+    /** Creates a view of the same servers, behind its own proxies. */
     private EtcdStore(EtcdStore of) {
         shim = Optional.empty();
         clocks = of.clocks;
@@ -112,18 +112,18 @@ final class EtcdStore implements Store {
         return connect(CALL_TIMEOUT);
     }
 
-    /** Each client of several servers has another one as its first. */
+    /** Successive clients start with different members of a cluster. */
     @Override
     public EtcdBackend connect(Duration callTimeout) {
         return connect(callTimeout, Map.of());
     }
 
-    /** A client over the network that fails. */
+    /** Connects through the fault-injecting proxies. */
     EtcdBackend connect(Duration callTimeout, Map<String, String> options) {
         return connect(hosts(clients.getAndIncrement()), callTimeout, options);
     }
 
-    /** Where clients connect to. */
+    /** Returns the addresses that clients connect to. */
     List<Connections.Address> addresses() {
         return doors.stream()
                 .map(each -> new Connections.Address("127.0.0.1", each.port()))
@@ -144,7 +144,10 @@ final class EtcdStore implements Store {
         return (EtcdBackend) backend;
     }
 
-    /** For work that waits: since JDK 25 all futures share a pool, on a small machine with one thread. */
+    /**
+     * Runs blocking work in a new thread. Since JDK 25 all futures share the common pool, which may have only one
+     * thread.
+     */
     static Thread inAThread(Runnable work) {
         Thread thread = new Thread(work, "test");
         thread.setDaemon(true);
@@ -152,7 +155,7 @@ final class EtcdStore implements Store {
         return thread;
     }
 
-    /** The holder's key is the oldest: the others that there may be wait for it. */
+    /** Deletes all keys of the lock, including those of its waiters. */
     @Override
     public void evict(String name) {
         server.evict(name);

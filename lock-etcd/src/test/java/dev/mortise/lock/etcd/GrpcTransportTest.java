@@ -15,11 +15,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
-/** The connections to etcd, without a server. */
+/** Tests the gRPC transport without a server. */
 class GrpcTransportTest {
     /**
-     * Where nobody answers, gRPC tells that a stream has ended before the call that opens it returns, and of others in the
-     * middle of it: two threads that each opened a stream waited for one another for ever.
+     * Without a server, gRPC reports the end of a stream, and of other streams, inside the call that opens it. Two
+     * threads that each open a stream must not deadlock.
      */
     @Test
     void streamsThatEndAtOnceHoldNobodyUp() throws Exception {

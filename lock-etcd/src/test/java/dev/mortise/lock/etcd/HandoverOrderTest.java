@@ -36,7 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** No waiter becomes a second holder in a hand-over, because it sees its own key go before the held one. */
+/** No waiter becomes a second holder in a hand-over, because it sees its own key deleted before the held one. */
 @RealTime
 class HandoverOrderTest {
     private static final Random RANDOM = new Random(TestSeed.get());

@@ -41,7 +41,7 @@ class HoldDeadlineTest {
         server.close();
     }
 
-    /** To the store, the clients behind the proxy have died. */
+    /** Cuts off the clients behind the proxy, so that they appear dead to the store. */
     private void disconnect() {
         network.refuse(true);
         network.cut();
@@ -64,7 +64,7 @@ class HoldDeadlineTest {
         assertThat(since(start)).isGreaterThan(Duration.ofMillis(7_500));
     }
 
-    /** A quarantine would start only with the first try, and refuse it. */
+    /** A quarantine would start only with the first acquire, which it would refuse. */
     @ParameterizedTest
     @EnumSource
     void theLockOfADeadHolderIsFreeAtItsDeadline(Via via) throws Exception {

@@ -10,16 +10,16 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * A network that keeps what its connections are sent, breaks to the clients, and delivers it all the same: long after its
- * sender has given it up, and alone. All requests of a client of etcd go over one connection, where nothing overtakes. For
- * any thread.
+ * A proxy that holds back requests, closes the clients' side of their connections, and delivers the requests later,
+ * after their sender has given up. A plain delay cannot reorder requests, because an etcd client sends them all over
+ * one connection. Thread-safe.
  */
 final class Late implements AutoCloseable {
     private final ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
     private final int to;
     private final Set<Way> ways = ConcurrentHashMap.newKeySet();
 
-    /** To the server at this port of the loopback. */
+    /** Starts a proxy for the server at this loopback port. */
     Late(int to) throws IOException {
         this.to = to;
         daemon(this::accept);
@@ -29,17 +29,17 @@ final class Late implements AutoCloseable {
         return door.getLocalPort();
     }
 
-    /** From now on what is sent over the connections that there are; later ones are sound. */
+    /** Holds back everything that is sent over the existing connections. Later connections work normally. */
     void keepBack() {
         ways.forEach(Way::keepBack);
     }
 
-    /** Those connections. */
+    /** Closes the clients' side of the connections that were held back. */
     void breakToClients() {
         ways.forEach(Way::breakToClient);
     }
 
-    /** What was kept. */
+    /** Sends the held-back bytes to the server. */
     void deliver() {
         ways.forEach(Way::deliver);
     }
@@ -58,7 +58,7 @@ final class Late implements AutoCloseable {
                 daemon(way::requests);
                 daemon(way::replies);
             } catch (IOException e) {
-                // It is closed, or the server is.
+                // The proxy was closed, or the server is down.
             }
         }
     }
@@ -68,7 +68,10 @@ final class Late implements AutoCloseable {
         private final Socket server;
         private final ByteArrayOutputStream kept = new ByteArrayOutputStream();
 
-        /** From the first to the last it is this way's end that is kept back too. */
+        /**
+         * Whether requests are being held back. Once they have been, the client's disconnect is also hidden from the
+         * server.
+         */
         private boolean keeps;
 
         private boolean wasKept;
@@ -106,7 +109,7 @@ final class Late implements AutoCloseable {
                 try {
                     kept.writeTo(server.getOutputStream());
                 } catch (IOException e) {
-                    // The server is gone, or has given it up.
+                    // The server is down, or has closed the connection.
                 }
                 kept.reset();
             }
@@ -129,9 +132,9 @@ final class Late implements AutoCloseable {
                     pass(bytes, n);
                 }
             } catch (IOException e) {
-                // Broken to the client, or to the server.
+                // The connection to the client or to the server broke.
             }
-            // What was kept back is worth nothing if the server hears that its sender is gone.
+            // The server would discard the held-back requests if it saw the client disconnect.
             if (!isKept()) {
                 close(server);
             }
@@ -146,7 +149,7 @@ final class Late implements AutoCloseable {
                     try {
                         client.getOutputStream().write(bytes, 0, n);
                     } catch (IOException e) {
-                        // Nobody reads it any more; the server is to go on.
+                        // The client is gone. Keep reading, so that the server does not block.
                     }
                 }
             } catch (IOException e) {
@@ -165,7 +168,7 @@ final class Late implements AutoCloseable {
             try {
                 socket.close();
             } catch (IOException e) {
-                // It is as good as closed.
+                // The socket is unusable either way.
             }
         }
     }

@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** Auth tokens that expire, and authentication that is switched on or off. */
+/** Tests auth tokens that expire, and authentication that is switched on or off. */
 @Slow("login configuration")
 class LoginTest {
     private static EtcdServer withRoot() {

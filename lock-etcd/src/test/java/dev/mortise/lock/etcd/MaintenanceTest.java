@@ -90,7 +90,7 @@ class MaintenanceTest {
         assertThatThrownBy(() -> clients.backend(via, ports)).hasMessageContaining("two clusters");
     }
 
-    /** The stand-in refuses as a learner of etcd 3.6 does. Earlier versions use UNAVAILABLE. */
+    /** The stub server refuses requests as a learner of etcd 3.6 does. Earlier versions use UNAVAILABLE. */
     @ParameterizedTest
     @EnumSource
     void aLearnerIsPassedOver(Via via) throws Exception {

@@ -32,7 +32,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Delayed requests, former leaders and shared leases on a real server. The test moves the client's clock. */
+/** Tests delayed requests, former leaders and shared leases on a real server. The tests move the client's clock. */
 class ProtocolTest extends InterceptedFixture {
     private static final Duration LEASE = Duration.ofSeconds(20);
 
@@ -44,7 +44,7 @@ class ProtocolTest extends InterceptedFixture {
         return backend.acquire(Holds.claim(name, LEASE), Duration.ZERO).grant().orElseThrow();
     }
 
-    /** Claim keys and markers. */
+    /** Counts the claim keys and markers with this prefix. */
     private static int keys(String name) {
         return server.count("mortise//" + name);
     }
@@ -62,7 +62,7 @@ class ProtocolTest extends InterceptedFixture {
                 ttl -> left.getAndDecrement() > 0 ? new Ttl(ttl.lease(), ttl.seconds(), ttl.term() - 1) : ttl;
     }
 
-    /** Holds back the next transaction. The result delivers it. */
+    /** Holds back the next transaction, and returns an action that delivers it. */
     private Runnable delayNext() {
         AtomicReference<TxnRequest> delayed = new AtomicReference<>();
         client.once(request -> {

@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Whose turn it is, by what a watch tells, in every order in which that and the answer to the entering can come. */
+/** Tests when a waiter becomes first, for each order of the watch events and the response to its acquire. */
 @Timeout(60)
 class QueueWatchesTest {
     private static final StoredLayout KEYS = StoredLayout.of("mortise", "name");
@@ -27,7 +27,7 @@ class QueueWatchesTest {
         return watch.watching;
     });
 
-    /** One that the test tells what to tell. */
+    /** A fake watch whose events the test supplies. */
     private static final class Watch {
         final KeyWatch.Departures to;
         boolean closed;
@@ -46,7 +46,7 @@ class QueueWatchesTest {
         return lines.join(KEYS, OWN);
     }
 
-    /** The line as the entering saw it, the next one first. */
+    /** The queue as the acquire's response showed it, nearest claim first. */
     private static QueueView line(long revision, String... before) {
         return new QueueView(
                 Stream.of(before)
@@ -64,7 +64,7 @@ class QueueWatchesTest {
         Place place = join();
         watches.get(0).to.begun(10);
         assertThat(place.follows(line(10, "c", "b", "a"))).isTrue();
-        // One in the middle gives up.
+        // A waiter in the middle gives up.
         watches.get(0).gone("b", 11);
         watches.get(0).gone("a", 12);
         watches.get(0).gone("stranger", 13);
@@ -73,7 +73,7 @@ class QueueWatchesTest {
         assertThat(isTurn(place)).isTrue();
     }
 
-    /** The entering was at 20, and its answer comes last. */
+    /** The acquire ran at revision 20, but its response arrives after the events. */
     @Test
     void whoWentBeforeTheAnswerIsRemembered() throws Exception {
         Place first = join();
@@ -87,7 +87,7 @@ class QueueWatchesTest {
         assertThat(isTurn(place)).isTrue();
     }
 
-    /** A server that lags behind tells late of a key that has been made again since, and stands ahead. */
+    /** A lagging server reports an old deletion of a key that has since been recreated and is ahead. */
     @Test
     void whatWentBeforeTheEnteringDoesNotCount() throws Exception {
         Place place = join();
@@ -108,7 +108,7 @@ class QueueWatchesTest {
         assertThat(place.follows(line(20, "a"))).isTrue();
         watches.get(0).gone("own", 21);
         watches.get(0).gone("a", 22);
-        // For good: it does not wait for the end.
+        // The result is final, so the call returns without waiting for the deadline.
         assertThat(place.await(Deadline.after(Duration.ofDays(1)))).isFalse();
     }
 
@@ -137,7 +137,7 @@ class QueueWatchesTest {
         assertThat(isTurn(place)).isFalse();
     }
 
-    /** Before anything is known, before the answer, and during the wait. */
+    /** The watch ends before it has begun, and then another one ends during the wait. */
     @Test
     void aWatchThatEndsLetsNobodyInAndNobodyWait() throws Exception {
         Place place = join();

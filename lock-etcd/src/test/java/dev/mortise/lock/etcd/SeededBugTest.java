@@ -9,9 +9,7 @@ import dev.mortise.lock.tck.Store;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
-/**
- * A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}.
- */
+/** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
 class SeededBugTest {
 
@@ -21,7 +19,7 @@ class SeededBugTest {
         Seeds.assertFound(() -> LockTck.broken(new Mistaken(), "2.4").keySet());
     }
 
-    /** The right store but for the mistake. */
+    /** A store whose clients never delete a marker, and are otherwise correct. */
     private static final class Mistaken implements Store {
         private final EtcdStore right = new EtcdStore(EtcdServer.DEFAULT_ELECTIONS.toArray(new String[0]));
 

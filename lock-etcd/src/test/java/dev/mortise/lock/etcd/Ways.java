@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** The ways of one client to its servers, each of which can be cut for this client alone. For any thread. */
+/** One client's proxies, one per server, so that this client alone can be cut off from any server. Thread-safe. */
 final class Ways implements AutoCloseable {
     private final List<TcpProxy> ways = new ArrayList<>();
     private final List<LockBackend> clients = new ArrayList<>();
@@ -36,14 +36,14 @@ final class Ways implements AutoCloseable {
         return ways.stream().map(way -> "127.0.0.1:" + way.port()).collect(Collectors.joining(",", "etcd://", ""));
     }
 
-    /** A client as another process would have; closed with this. */
+    /** Opens a new client through the proxies. {@link #close} closes it. */
     LockBackend connect(Duration callTimeout) {
         LockBackend client = connect(uri(), callTimeout, Map.of());
         clients.add(client);
         return client;
     }
 
-    /** On a machine that is busy, and a JVM that is cold, a first answer may take more than a call timeout: asked again. */
+    /** Retries after a timeout, because the first response can be slow on a busy machine or in a new JVM. */
     static LockBackend connect(String uri, Duration callTimeout, Map<String, String> options) {
         for (int tries = 1; ; tries++) {
             try {
@@ -57,19 +57,19 @@ final class Ways implements AutoCloseable {
         }
     }
 
-    /** What goes either way vanishes, and connections stay. */
+    /** Drops all traffic in both directions, and leaves the connections open. */
     void blackHole(int server) {
         to(server).requests(TcpProxy.Mode.DROP);
         to(server).replies(TcpProxy.Mode.DROP);
     }
 
-    /** As if nobody was there. */
+    /** Closes the connections and refuses new ones, as if the server were down. */
     void refuse(int server) {
         to(server).refuse(true);
         to(server).cut();
     }
 
-    /** What has vanished would be missing in the connections that there are: they break. */
+    /** Ends the faults. Closes the existing connections, because they may have lost bytes. */
     void mend(int server) {
         to(server).cut();
         to(server).heal();

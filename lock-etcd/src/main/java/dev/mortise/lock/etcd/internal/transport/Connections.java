@@ -51,14 +51,13 @@ public final class Connections {
 
     private final Failures.Kind kind;
 
-    /** The current server, modulo the number of servers. */
+    /** The index of the current server, modulo the number of servers. */
     private final AtomicInteger at = new AtomicInteger();
 
     private volatile boolean closed;
 
     record Server(String shown, ManagedChannel channel) {}
 
-    /** Where a server is. */
     public record Address(String host, int port) {
         @Override
         public String toString() {
@@ -67,10 +66,10 @@ public final class Connections {
     }
 
     /**
-     * Connects to nothing yet.
+     * Creates the channels without connecting.
      *
-     * @param shown the store as people know it
-     * @param tls null for none
+     * @param shown the store's description for messages
+     * @param tls null for plain text
      */
     public Connections(String shown, List<Address> addresses, @Nullable TlsOptions tls, Duration callTimeout) {
 

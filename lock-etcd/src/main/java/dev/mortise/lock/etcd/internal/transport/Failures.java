@@ -15,9 +15,9 @@ public final class Failures {
     public enum Kind {
         PLAIN,
         SECURE,
-        /** TLS, and this client has a certificate of its own to show. */
+        /** TLS with a client certificate. */
         IDENTITY,
-        /** The application's. */
+        /** A connection of the application's own jetcd client. */
         OWN
     }
 
@@ -70,10 +70,9 @@ public final class Failures {
     }
 
     /**
-     * What a failed call means.
+     * Classifies the failure of a gRPC call.
      *
-     * @param sent whether it may have reached the server
-     * @param kind of the connection
+     * @param sent whether the request may have reached the server
      */
     public static StoreFailure of(Throwable failure, String server, boolean sent, Kind kind) {
         Status status = Status.fromThrowable(failure);

@@ -135,7 +135,7 @@ public final class JetcdTransport implements Transport {
         return TxnRequest.newBuilder().addSuccess(Ops.get(prefix + "//")).build();
     }
 
-    /** An error has no cluster id, so a lease counts as unknown only if jetcd's next member says so too. */
+    /** An error has no cluster id, so a lease counts as unknown only if jetcd's next member reports the same. */
     private <T extends Response> CompletableFuture<T> send(Supplier<CompletableFuture<T>> request) {
         return sendOnce(request)
                 .exceptionallyCompose(failure -> Failures.unwrap(failure) instanceof Failures.LeaseGone && !closed
@@ -209,7 +209,7 @@ public final class JetcdTransport implements Transport {
         return watching;
     }
 
-    /** jetcd resumes a broken watch by itself, and hides what it missed. */
+    /** Returns null, because jetcd resumes a broken watch by itself and hides any missed events. */
     @Override
     public @Nullable KeyWatch watch(KeyRange keys, KeyWatch.Departures to) {
         return null;

@@ -80,7 +80,7 @@ public final class Ops {
                 .build();
     }
 
-    /** False for an absent key. */
+    /** Compares a key's value. The comparison is false for an absent key. */
     public static Compare.Builder hasValue(String key, String value) {
         return Compare.newBuilder()
                 .setKey(bytes(key))
@@ -101,7 +101,7 @@ public final class Ops {
                 .setCreateRevision(revision);
     }
 
-    /** Also true of an absent key. */
+    /** Tests that a key was created before this revision, or is absent. */
     public static Compare.Builder createdBefore(String key, long revision) {
         return createdAt(key, revision).setResult(Compare.CompareResult.LESS);
     }

@@ -101,7 +101,7 @@ final class Probe {
                     connections.shown() + ": not checked, because it cannot be reached: "
                             + unreached.stream().map(StoreFailure::getMessage).toList());
         }
-        // A wiped member has lost its users, and so tells its status where the others refuse to.
+        // Prefer a server that refused the status request: a wiped member has lost its users, and so accepts it.
         connections.use(reached.stream()
                 .filter(server -> !statuses.containsKey(server))
                 .findFirst()

@@ -8,7 +8,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class FailuresTest {
-    /** Timing decides how a client sees a server hang up on the wrong protocol. */
+    /** The error for a server that closes a connection with the wrong protocol depends on timing. */
     @ParameterizedTest
     @ValueSource(strings = {"Network closed", "ClosedChannelException", "Connection reset", "Broken pipe"})
     void closedConnectionSuggestsTheOtherScheme(String cause) {
@@ -19,7 +19,7 @@ class FailuresTest {
                 .contains("use etcds://");
     }
 
-    /** The refusals of etcd 3.6 with this code that another member, or a later attempt, does not repeat. */
+    /** etcd 3.6 reports these errors as FAILED_PRECONDITION, although another member or a retry can succeed. */
     @ParameterizedTest
     @ValueSource(strings = {"rpc not supported for learner", "not capable", "not leader"})
     void aMemberThatCannotServeIsUnavailable(String message) {
