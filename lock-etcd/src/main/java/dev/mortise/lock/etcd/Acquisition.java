@@ -22,7 +22,7 @@ final class Acquisition {
 
     private static final Duration QUARANTINE_CHECK = Duration.ofMillis(250);
 
-    private final QueueWatches lines;
+    private final QueueWatches watches;
     private final Settings settings;
     private final Requests requests;
     private final LeasePool pool;
@@ -35,7 +35,7 @@ final class Acquisition {
         this.pool = pool;
         this.claims = claims;
         this.quarantine = quarantine;
-        lines = new QueueWatches(requests.transport()::watch);
+        watches = new QueueWatches(requests.transport()::watch);
     }
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
@@ -58,7 +58,7 @@ final class Acquisition {
                     return attempt;
                 }
             }
-            throw Failures.late(requests.transport().server(), true, null);
+            throw Failures.timeout(requests.transport().server(), true, null);
         } catch (StoreFailure e) {
             throw (claims.isClosed() ? StoreFailure.closed() : e)
                     .orEffect(e.mayHaveTakenEffect() || claims.get(claim) != null)
@@ -96,7 +96,7 @@ final class Acquisition {
                 return held(view);
             }
             if (view != null) {
-                view = new QueueWait(settings, requests, lines, entry, patience).run(view);
+                view = new QueueWait(settings, requests, watches, entry, patience).run(view);
             }
             Attempt granted = view != null && view.isFirst() ? entry.grant(settings.step(whole)) : null;
             if (granted != null) {

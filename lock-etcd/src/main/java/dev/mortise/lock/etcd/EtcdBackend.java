@@ -34,7 +34,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1));
 
     /** The minimum time limit for opening, because a new JVM must first load gRPC's classes. */
-    private static final Duration OPENING = Duration.ofSeconds(10);
+    private static final Duration MIN_OPEN_TIMEOUT = Duration.ofSeconds(10);
 
     private final Requests requests;
     private final Settings settings;
@@ -65,9 +65,9 @@ final class EtcdBackend implements LockBackend, ServerVersions {
 
     /** Probes the store, reads its minimum lease and starts the keeper. Closes this backend on failure. */
     EtcdBackend opened() {
-        boolean fine = false;
+        boolean succeeded = false;
         try (Deadline limit =
-                Deadline.uninterruptible(settings.budget().compareTo(OPENING) < 0 ? OPENING : settings.budget())) {
+                Deadline.uninterruptible(settings.budget().compareTo(MIN_OPEN_TIMEOUT) < 0 ? MIN_OPEN_TIMEOUT : settings.budget())) {
             versions = requests.transport().probe(limit);
             // Fails if the user may not read the keys.
             requests.read(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1), limit);
@@ -75,14 +75,14 @@ final class EtcdBackend implements LockBackend, ServerVersions {
             guarantees =
                     guarantees(Duration.ofSeconds(requests.grant(1).await(limit).seconds()));
             keeper.start();
-            fine = true;
+            succeeded = true;
             return this;
         } catch (StoreFailure e) {
             throw e.withoutEffect().toException(requests.shown(), "open");
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         } finally {
-            if (!fine) {
+            if (!succeeded) {
                 close();
             }
         }
@@ -180,7 +180,7 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     /** Returns the number of claims that this backend tracks. For tests. */
-    int known() {
+    int claimCount() {
         return claims.all().size();
     }
 }

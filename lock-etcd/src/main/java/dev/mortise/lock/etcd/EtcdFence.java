@@ -83,7 +83,7 @@ public final class EtcdFence {
         }
         long revision = TokenEpochs.withoutEpoch(token);
         try {
-            List<KeyValue> oldest = JetcdTransport.answer(
+            List<KeyValue> oldest = JetcdTransport.awaitResponse(
                             client.getKVClient()
                                     .get(
                                             bytes(keys.start()),

@@ -115,7 +115,7 @@ final class LeasePool {
     /** Runs the request, or waits for the thread that is already running it. The caller then rechecks its condition. */
     private void once(Object key, Deadline limit, Request request) throws StoreFailure, InterruptedException {
         if (limit.isOver()) {
-            throw Failures.late(requests.transport().server(), false, null);
+            throw Failures.timeout(requests.transport().server(), false, null);
         }
         CountDownLatch own = new CountDownLatch(1);
         CountDownLatch other = inProgress.putIfAbsent(key, own);

@@ -141,7 +141,7 @@ final class QueueEntry {
         claims.startTimerIfDue(state, limit.part(limit.left() / 2));
         while (settings.now() - state.since() > state.lease().nanos() / 2) {
             if (limit.isOver()) {
-                throw Failures.late(requests.transport().server(), true, null);
+                throw Failures.timeout(requests.transport().server(), true, null);
             }
             if (read(limit) == null) {
                 return null;

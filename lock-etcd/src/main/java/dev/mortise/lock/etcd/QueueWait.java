@@ -23,14 +23,14 @@ final class QueueWait {
     private @Nullable Deadline outageEnd;
     private final Settings settings;
     private final Requests requests;
-    private final QueueWatches lines;
+    private final QueueWatches watches;
     private final QueueEntry entry;
     private final Deadline patience;
 
-    QueueWait(Settings settings, Requests requests, QueueWatches lines, QueueEntry entry, Deadline patience) {
+    QueueWait(Settings settings, Requests requests, QueueWatches watches, QueueEntry entry, Deadline patience) {
         this.settings = settings;
         this.requests = requests;
-        this.lines = lines;
+        this.watches = watches;
         this.entry = entry;
         this.patience = patience;
     }
@@ -39,14 +39,14 @@ final class QueueWait {
     @Nullable
     QueueView run(QueueView entered) throws StoreFailure, InterruptedException {
         QueueView view = entered;
-        boolean followed = false;
+        boolean watchedQueue = false;
         while (view != null && !view.isFirst() && !patience.isOver()) {
             try {
-                if (followed) {
+                if (watchedQueue) {
                     view = watch(view);
                 } else {
-                    followed = true;
-                    view = follow(view);
+                    watchedQueue = true;
+                    view = watchQueue(view);
                 }
             } catch (StoreFailure e) {
                 retryOrThrow(e);
@@ -59,27 +59,27 @@ final class QueueWait {
      * Waits near the head of the queue, with a shared watch on all its keys. When every key ahead is deleted, the
      * claim is first without another request. Lasts one check interval at most.
      */
-    private @Nullable QueueView follow(QueueView entered) throws StoreFailure, InterruptedException {
+    private @Nullable QueueView watchQueue(QueueView entered) throws StoreFailure, InterruptedException {
         ClaimState state = entry.state();
         QueueView view = entered;
-        try (QueueWatches.Place place = view.revision() == 0 ? null : lines.join(state.keys(), state.key())) {
-            if (place != null && place.begun(watchLimit())) {
-                boolean follows = place.follows(view);
-                if (!follows) {
+        try (QueueWatches.Waiter waiter = view.revision() == 0 ? null : watches.join(state.keys(), state.key())) {
+            if (waiter != null && waiter.begun(watchLimit())) {
+                boolean tracks = waiter.tracks(view);
+                if (!tracks) {
                     // A key may have been deleted before the watch began.
                     view = entry.read(settings.step(patience));
                     if (view == null || view.isFirst()) {
                         return view;
                     }
-                    follows = place.follows(view);
+                    tracks = waiter.tracks(view);
                 }
-                if (follows && place.await(nextCheck())) {
+                if (tracks && waiter.await(nextCheck())) {
                     return QueueView.EMPTY;
                 }
             }
         }
         // In a long queue, a watch on all keys would notify every client of every delete.
-        lines.leave(state.keys());
+        watches.leave(state.keys());
         return view;
     }
 

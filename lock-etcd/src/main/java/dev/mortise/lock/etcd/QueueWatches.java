@@ -37,7 +37,7 @@ final class QueueWatches {
     /** Opens a watch. Returns null if the transport's watches can miss events unnoticed. */
     interface Opener {
         @Nullable
-        KeyWatch watch(StoredLayout keys, KeyWatch.Departures to);
+        KeyWatch watch(StoredLayout keys, KeyWatch.DeletionListener listener);
     }
 
     private final Opener opener;
@@ -45,50 +45,50 @@ final class QueueWatches {
     /**
      * The watches by their range's first key, least recently used first. Guarded by this, as are all queues and places.
      */
-    private final Map<String, WatchedQueue> lines = new LinkedHashMap<>();
+    private final Map<String, WatchedQueue> queues = new LinkedHashMap<>();
 
     QueueWatches(Opener opener) {
         this.opener = opener;
     }
 
     /** Registers a waiter whose key is in the queue. Returns null if the transport cannot watch a whole queue. */
-    synchronized @Nullable Place join(StoredLayout keys, String own) {
-        WatchedQueue line = lines.remove(keys.start());
-        if (line == null || line.over) {
-            line = new WatchedQueue();
-            line.watching = opener.watch(keys, line);
-            if (line.watching == null) {
+    synchronized @Nullable Waiter join(StoredLayout keys, String own) {
+        WatchedQueue queue = queues.remove(keys.start());
+        if (queue == null || queue.ended) {
+            queue = new WatchedQueue();
+            queue.keyWatch = opener.watch(keys, queue);
+            if (queue.keyWatch == null) {
                 return null;
             }
         }
-        lines.put(keys.start(), line);
-        Place place = new Place(line, own);
-        line.places.add(place);
-        return place;
+        queues.put(keys.start(), queue);
+        Waiter waiter = new Waiter(queue, own);
+        queue.waiters.add(waiter);
+        return waiter;
     }
 
     /** Closes the watch of this name, unless a waiter uses it. */
     synchronized void leave(StoredLayout keys) {
-        WatchedQueue line = lines.get(keys.start());
-        if (line != null && line.places.isEmpty()) {
-            lines.remove(keys.start());
-            line.close();
+        WatchedQueue queue = queues.get(keys.start());
+        if (queue != null && queue.waiters.isEmpty()) {
+            queues.remove(keys.start());
+            queue.close();
         }
     }
 
     /** A deleted key, and the revision of its deletion. */
-    private record Gone(String key, long revision) {}
+    private record Deletion(String key, long revision) {}
 
-    private final class WatchedQueue implements KeyWatch.Departures {
-        private final List<Place> places = new ArrayList<>();
-        private final Deque<Gone> last = new ArrayDeque<>();
+    private final class WatchedQueue implements KeyWatch.DeletionListener {
+        private final List<Waiter> waiters = new ArrayList<>();
+        private final Deque<Deletion> recent = new ArrayDeque<>();
 
         /** Every deletion after this revision is remembered. */
         private long from = Long.MAX_VALUE;
 
-        private boolean over;
+        private boolean ended;
         private long idleFrom;
-        private @Nullable KeyWatch watching;
+        private @Nullable KeyWatch keyWatch;
 
         @Override
         public void begun(long revision) {
@@ -98,68 +98,68 @@ final class QueueWatches {
         }
 
         @Override
-        public void gone(String key, long revision) {
+        public void deleted(String key, long revision) {
             synchronized (QueueWatches.this) {
-                Gone gone = new Gone(key, revision);
-                last.add(gone);
-                if (last.size() > REMEMBERED) {
-                    from = last.remove().revision();
+                Deletion deleted = new Deletion(key, revision);
+                recent.add(deleted);
+                if (recent.size() > REMEMBERED) {
+                    from = recent.remove().revision();
                 }
-                places.forEach(place -> place.see(gone));
-                if (places.isEmpty() && System.nanoTime() - idleFrom > IDLE) {
-                    lines.values().remove(this);
+                waiters.forEach(waiter -> waiter.onDeletion(deleted));
+                if (waiters.isEmpty() && System.nanoTime() - idleFrom > IDLE) {
+                    queues.values().remove(this);
                     close();
                 }
             }
         }
 
         @Override
-        public void over() {
+        public void ended() {
             synchronized (QueueWatches.this) {
-                over = true;
-                places.forEach(place -> place.turn.complete(false));
+                ended = true;
+                waiters.forEach(waiter -> waiter.first.complete(false));
             }
         }
 
         private void close() {
-            over = true;
-            if (watching != null) {
-                watching.close();
+            ended = true;
+            if (keyWatch != null) {
+                keyWatch.close();
             }
         }
     }
 
     /** One waiter's use of a watch. Used by the waiting thread only. */
-    final class Place implements AutoCloseable {
-        private final WatchedQueue line;
+    final class Waiter implements AutoCloseable {
+        private final WatchedQueue queue;
         private final String own;
         private final Set<String> ahead = new HashSet<>();
         private long revision = Long.MAX_VALUE;
-        private final CompletableFuture<Boolean> turn = new CompletableFuture<>();
+        private final CompletableFuture<Boolean> first = new CompletableFuture<>();
 
-        private Place(WatchedQueue line, String own) {
-            this.line = line;
+        private Waiter(WatchedQueue queue, String own) {
+            this.queue = queue;
             this.own = own;
         }
 
         /** Waits until the server has created the watch. Returns false if it has not. */
         boolean begun(Deadline limit) throws InterruptedException {
-            KeyWatch watching = line.watching;
-            return watching != null && watching.begun(limit);
+            KeyWatch keyWatch = queue.keyWatch;
+            return keyWatch != null && keyWatch.begun(limit);
         }
 
         /**
          * Starts tracking the keys ahead in this view. Returns false if the watch may have missed a deletion since
          * then.
          */
-        boolean follows(QueueView seen) {
+        boolean tracks(QueueView seen) {
             synchronized (QueueWatches.this) {
-                if (line.over || line.from > seen.revision()) {
+                if (queue.ended || queue.from > seen.revision()) {
                     return false;
                 }
                 seen.ahead().forEach(entry -> ahead.add(entry.key()));
                 revision = seen.revision();
-                line.last.forEach(this::see);
+                queue.recent.forEach(this::onDeletion);
                 return true;
             }
         }
@@ -167,12 +167,12 @@ final class QueueWatches {
         /**
          * Handles a deletion. One from before the view's revision is ignored, because the key may have been recreated.
          */
-        private void see(Gone gone) {
-            if (gone.revision() > revision) {
-                if (gone.key().equals(own)) {
-                    turn.complete(false);
-                } else if (ahead.remove(gone.key()) && ahead.isEmpty()) {
-                    turn.complete(true);
+        private void onDeletion(Deletion deleted) {
+            if (deleted.revision() > revision) {
+                if (deleted.key().equals(own)) {
+                    first.complete(false);
+                } else if (ahead.remove(deleted.key()) && ahead.isEmpty()) {
+                    first.complete(true);
                 }
             }
         }
@@ -183,8 +183,8 @@ final class QueueWatches {
          */
         boolean await(Deadline limit) throws InterruptedException {
             try {
-                Boolean mine = limit.await(turn);
-                return mine != null && mine;
+                Boolean isFirst = limit.await(first);
+                return isFirst != null && isFirst;
             } catch (ExecutionException e) {
                 throw new IllegalStateException(e);
             }
@@ -193,11 +193,11 @@ final class QueueWatches {
         @Override
         public void close() {
             synchronized (QueueWatches.this) {
-                line.places.remove(this);
-                line.idleFrom = System.nanoTime();
-                for (Iterator<WatchedQueue> all = lines.values().iterator(); lines.size() > KEPT && all.hasNext(); ) {
+                queue.waiters.remove(this);
+                queue.idleFrom = System.nanoTime();
+                for (Iterator<WatchedQueue> all = queues.values().iterator(); queues.size() > KEPT && all.hasNext(); ) {
                     WatchedQueue oldest = all.next();
-                    if (oldest.places.isEmpty()) {
+                    if (oldest.waiters.isEmpty()) {
                         all.remove();
                         oldest.close();
                     }

@@ -81,7 +81,7 @@ final class RenewalBatch {
             throw new IllegalStateException(e);
         }
         if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
-            throw (failure == null ? Failures.late(requests.transport().server(), true, null) : failure)
+            throw (failure == null ? Failures.timeout(requests.transport().server(), true, null) : failure)
                     .orEffect(true)
                     .toException(requests.shown(), tried);
         }
@@ -105,7 +105,7 @@ final class RenewalBatch {
                 Result result = await(read.call(), limit);
                 for (int i = 0; result != null && i < read.claims().size(); i++) {
                     Held held = read.claims().get(i);
-                    if (!judge(
+                    if (!recordResult(
                             held,
                             result.reads().get(i),
                             keepAlives.get(held.state().lease()),
@@ -152,7 +152,7 @@ final class RenewalBatch {
     /**
      * Returns false if the key exists but its lease is unconfirmed. A new leader may not have loaded the lease yet.
      */
-    private boolean judge(Held held, List<Entry> key, @Nullable KeepAlive keepAlive, long term) {
+    private boolean recordResult(Held held, List<Entry> key, @Nullable KeepAlive keepAlive, long term) {
         ClaimState state = held.state();
         if (state.expireIfDue(settings.now())) {
             expired.add(held);

@@ -84,7 +84,7 @@ class ClusterOperationTest {
 
     @ParameterizedTest
     @EnumSource
-    void noLockStaysShutAfterTheDatabaseWasFull(Via via) throws Exception {
+    void noLockStaysBlockedAfterTheDatabaseWasFull(Via via) throws Exception {
         try (EtcdServer server = new EtcdServer("--quota-backend-bytes", "1000000");
                 Clients clients = new Clients()) {
             LockClient client = clients.client(via, 12, server.port());

@@ -91,7 +91,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void isOfConsensusAndTellsItsShortestLease() {
+    void declaresConsensusAndItsShortestLease() {
         try (EtcdBackend backend = direct()) {
             assertThat(backend.guarantees().consistency()).isEqualTo(Consistency.CONSENSUS);
             assertThat(backend.guarantees().shortestLease()).isEqualTo(Duration.ofSeconds(1));
@@ -112,7 +112,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void leasesAreWholeSecondsAndNeverLessThanAskedFor() throws Exception {
+    void leasesAreRoundedUpToWholeSeconds() throws Exception {
         try (EtcdBackend backend = direct()) {
             assertThat(grant(backend, claim("whole", Duration.ofMillis(1))).lease())
                     .isEqualTo(Duration.ofSeconds(1));
@@ -122,7 +122,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void tooLongALeaseIsRefusedBeforeAnythingIsSent() {
+    void overlongLeaseIsRejectedWithoutARequest() {
         try (EtcdBackend backend = direct()) {
             long before = store.server.calls("LeaseGrant") + store.server.calls("Txn");
             assertThatThrownBy(() -> backend.acquire(claim("long", Duration.ofDays(366)), Duration.ZERO))
@@ -136,7 +136,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void uncontendedIsOneTransactionAndOneMore() throws Exception {
+    void uncontendedAcquireAndReleaseAreOneTransactionEach() throws Exception {
         try (EtcdBackend backend = direct()) {
             Claim first = claim("costs");
             grant(backend, first);
@@ -151,7 +151,7 @@ class EtcdBackendTest {
             assertThat(store.server.calls("Txn") - transactions).isEqualTo(40);
             assertThat(store.server.calls("LeaseGrant") + store.server.calls("LeaseRevoke"))
                     .isEqualTo(leases);
-            assertThat(backend.known()).isZero();
+            assertThat(backend.claimCount()).isZero();
         }
     }
 
@@ -167,7 +167,7 @@ class EtcdBackendTest {
             assertThat(attempt.rest()).contains(LEASE);
             assertThat(store.server.calls("Txn") - before).isEqualTo(1);
             assertThat(queued("refused")).isEqualTo(1);
-            assertThat(other.known()).isZero();
+            assertThat(other.claimCount()).isZero();
         }
     }
 
@@ -228,7 +228,7 @@ class EtcdBackendTest {
 
     /** A grant on an existing shared lease counts from that lease's grant or last confirmed keep-alive. */
     @Test
-    void sinceIsThatOfThePooledLease() throws Exception {
+    void grantCountsFromTheSharedLease() throws Exception {
         try (EtcdBackend backend = direct()) {
             Duration lease = Duration.ofHours(1);
             Claim first = claim("aged", lease);
@@ -308,7 +308,7 @@ class EtcdBackendTest {
 
     /** A release creates the key of the next local waiter only if no other claim is queued. */
     @Test
-    void aReleaseEntersTheNextOneUnlessOthersWait() throws Exception {
+    void releaseGrantsTheNextLocalWaiterUnlessOthersWait() throws Exception {
         try (EtcdBackend backend = direct();
                 EtcdBackend elsewhere = direct()) {
             Grant held = grant(backend, claim("heir"));
@@ -339,13 +339,13 @@ class EtcdBackendTest {
             assertThat(wait.get().token()).isGreaterThan(held.token());
             assertThat(queued("heir")).isEqualTo(1);
             assertThat(elsewhere.release(other)).isTrue();
-            assertThat(backend.known()).isZero();
+            assertThat(backend.claimCount()).isZero();
         }
     }
 
     /** A release creates no key if the next waiter's etcd lease has ended, or if the released key was already gone. */
     @Test
-    void aReleaseEntersNobodyWhereAnythingHasEnded() throws Exception {
+    void releaseGrantsNoWaiterIfTheKeyOrLeaseHasEnded() throws Exception {
         try (EtcdBackend backend = direct()) {
             Grant held = grant(backend, claim("late-heir"));
             Grant other = grant(backend, claim("late-heir-2", LEASE.multipliedBy(2)));
@@ -364,13 +364,13 @@ class EtcdBackendTest {
             assertThat(backend.release(second.claim(), next, passed::set)).isFalse();
             assertThat(passed.get()).isNull();
             assertThat(queued("late-heir")).isZero();
-            assertThat(backend.known()).isZero();
+            assertThat(backend.claimCount()).isZero();
         }
     }
 
     /** The waiter needs no request after the one that queued it. */
     @Test
-    void aHandOverWithinAClientIsOneTransaction() throws Exception {
+    void handOffWithinAClientIsOneTransaction() throws Exception {
         try (EtcdBackend backend = direct()) {
             Grant held = grant(backend, claim("passed"));
             for (int i = 0; i < 5; i++) {
@@ -395,7 +395,7 @@ class EtcdBackendTest {
 
     /** A wait too short for a response must not replace the watch stream, which all other waiters share. */
     @Test
-    void shortWaitsLeaveTheStreamAlone() throws Exception {
+    void shortWaitsKeepTheWatchStream() throws Exception {
         try (EtcdBackend holder = direct();
                 EtcdBackend hasty = direct()) {
             Claim held = claim("hasty");
@@ -416,7 +416,7 @@ class EtcdBackendTest {
     /** Each client's first waiter starts a watch on the whole queue, so no waiter has to read the queue again. */
     @Test
     @RealTime
-    void aHandOverBetweenClientsIsTwoTransactions() throws Exception {
+    void handOffBetweenClientsIsTwoTransactions() throws Exception {
         // The server is private, because other writes would make a first waiter read the queue for missed events.
         try (EtcdStore own = new EtcdStore();
                 EtcdBackend one = direct(own, Duration.ofSeconds(30));
@@ -468,7 +468,7 @@ class EtcdBackendTest {
     /** A private server counts the events: there is one, for the waiter that watches the deleted key. */
     @Test
     @Slow("request counts under load")
-    void aReleaseWakesOneOfAThousand() throws Exception {
+    void releaseWakesOneOfAThousandWaiters() throws Exception {
         try (EtcdStore own = new EtcdStore();
                 EtcdBackend holder = direct(own, Duration.ofMinutes(1));
                 // A busy machine can be slow to serve a thousand concurrent calls.
@@ -527,7 +527,7 @@ class EtcdBackendTest {
 
     /** Waiters near the head are notified of every deletion. A waiter further back watches only its predecessor. */
     @Test
-    void aReleaseTellsOnlyTheClientsNearTheHead() throws Exception {
+    void releaseNotifiesOnlyTheClientsNearTheHead() throws Exception {
         List<EtcdBackend> clients = new ArrayList<>();
         try (EtcdStore own = new EtcdStore();
                 EtcdBackend holder = direct(own, Duration.ofMinutes(10))) {
@@ -569,7 +569,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void aWaiterWhosePlaceIsRemovedGoesToTheEndOfTheLine() throws Exception {
+    void waiterWhoseKeyIsDeletedRejoinsTheQueue() throws Exception {
         try (EtcdBackend holder = direct();
                 EtcdBackend waiter = direct()) {
             Claim held = claim("removed");
@@ -593,7 +593,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void aWaiterInTheMiddleThatGoesDoesNotLetTheNextOneIn() throws Exception {
+    void waiterThatLeavesDoesNotLetTheNextPassTheHolder() throws Exception {
         try (EtcdBackend holder = direct();
                 EtcdBackend middle = direct();
                 EtcdBackend last = direct()) {
@@ -619,7 +619,7 @@ class EtcdBackendTest {
             interrupted.interrupt();
             interrupted.join();
             await().atMost(LONG).until(() -> queued("middle") == 2);
-            assertThat(middle.known()).isZero();
+            assertThat(middle.claimCount()).isZero();
             assertThat(got.get()).isNull();
             assertThat(holder.holder("middle").orElseThrow().owner()).isEqualTo(held.owner());
             holder.release(held);
@@ -629,7 +629,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void holderTellsOwnerTokenAndRest() throws Exception {
+    void holderReportsOwnerTokenAndRemainingTime() throws Exception {
         try (EtcdBackend backend = direct()) {
             assertThat(backend.holder("told")).isEmpty();
             Claim claim = claim("told");
@@ -644,7 +644,7 @@ class EtcdBackendTest {
 
     /** A live etcd lease does not prove that a key on it still exists. */
     @Test
-    void aRemovedKeyHasEndedThoughItsLeaseLives() throws Exception {
+    void deletedKeyEndsTheClaimAlthoughItsLeaseLives() throws Exception {
         try (EtcdBackend backend = direct()) {
             Grant kept = grant(backend, claim("kept-key"));
             Grant gone = grant(backend, claim("gone-key"));
@@ -769,7 +769,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void closedTwiceAndAfterwardsOnlyRefuses() throws Exception {
+    void closeIsIdempotentAndLaterCallsFail() throws Exception {
         EtcdBackend backend = direct();
         Claim claim = claim("closed");
         Grant grant = grant(backend, claim);
@@ -787,7 +787,7 @@ class EtcdBackendTest {
     }
 
     @Test
-    void otherDataUnderTheNameIsRefusedWithBothNamed() throws Exception {
+    void unknownFormatIsRejectedAndNamed() throws Exception {
         try (EtcdBackend backend = direct()) {
             store.server.post(
                     "/v3/kv/put",
@@ -805,7 +805,7 @@ class EtcdBackendTest {
 
     /** Locks are independent of foreign keys, and of names that are prefixes of each other. */
     @Test
-    void namesDoNotMeet() throws Exception {
+    void similarNamesAreSeparateLocks() throws Exception {
         try (EtcdBackend backend = direct()) {
             store.server.post(
                     "/v3/kv/put", "{\"key\":\"" + EtcdServer.base64("mortise//path") + "\",\"value\":\"YQ==\"}");

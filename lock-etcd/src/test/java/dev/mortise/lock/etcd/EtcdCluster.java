@@ -235,22 +235,22 @@ public final class EtcdCluster implements AutoCloseable {
      */
     private final class Gate {
         private final int to;
-        private final ServerSocket door;
+        private final ServerSocket listener;
 
         Gate(int to) throws IOException {
             this.to = to;
-            door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+            listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
             daemon(this::accept);
         }
 
         int port() {
-            return door.getLocalPort();
+            return listener.getLocalPort();
         }
 
         private void accept() {
-            while (!door.isClosed()) {
+            while (!listener.isClosed()) {
                 try {
-                    Socket client = door.accept();
+                    Socket client = listener.accept();
                     daemon(() -> connect(client));
                 } catch (IOException e) {
                     // The gate was closed.
@@ -277,7 +277,7 @@ public final class EtcdCluster implements AutoCloseable {
 
         void close() {
             try {
-                door.close();
+                listener.close();
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }

@@ -58,7 +58,7 @@ class EtcdFaultTest {
     private static EtcdCluster cluster;
 
     private final Holds holds = new Holds();
-    private final List<Ways> ways = new ArrayList<>();
+    private final List<ClientProxies> proxies = new ArrayList<>();
     private final List<LockBackend> clients = new ArrayList<>();
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private Load load;
@@ -79,12 +79,12 @@ class EtcdFaultTest {
     void connect() {
         cluster.leader();
         for (int i = 0; i < 3; i++) {
-            client(new Ways(cluster.members()));
+            client(new ClientProxies(cluster.members()));
         }
     }
 
-    private void client(Ways own) {
-        ways.add(own);
+    private void client(ClientProxies own) {
+        proxies.add(own);
         clients.add(own.connect(CALL_TIMEOUT));
     }
 
@@ -95,8 +95,8 @@ class EtcdFaultTest {
     }
 
     @AfterEach
-    void judge() {
-        ways.forEach(Ways::mend);
+    void checkHistory() {
+        proxies.forEach(ClientProxies::mend);
         try {
             if (load != null) {
                 load.close();
@@ -106,14 +106,14 @@ class EtcdFaultTest {
                 System.out.println("leases that an old leader ended early: " + load.early());
             }
         } finally {
-            ways.forEach(Ways::close);
+            proxies.forEach(ClientProxies::close);
             threads.shutdownNow();
         }
     }
 
     /** A rolling upgrade restarts the members in this way. */
     @Test
-    void membersAreRestartedInTurn() throws Exception {
+    void rollingRestart() throws Exception {
         load();
         for (int round = 0; round < (THOROUGH ? 2 : 1); round++) {
             for (EtcdServer member : cluster.members()) {
@@ -146,18 +146,18 @@ class EtcdFaultTest {
      * more time than the new leader gives its lease.
      */
     @Test
-    void aLeaderThatIsNoneAnyMoreRenewsNothing() throws Exception {
+    void deposedLeaderCannotRenew() throws Exception {
         Duration lease = Duration.ofSeconds(20);
         Duration frozen = Duration.ofSeconds(4);
         int leader = cluster.leader();
         // These clients know only the leader, and each has its own connection.
-        Ways only = new Ways(List.of(cluster.member(leader)));
-        ways.add(only);
-        List<LockBackend> those = new ArrayList<>();
+        ClientProxies only = new ClientProxies(List.of(cluster.member(leader)));
+        proxies.add(only);
+        List<LockBackend> leaderClients = new ArrayList<>();
         List<Hold> held = new ArrayList<>();
         for (int i = 0; i < 6; i++) {
             LockBackend client = only.connect(Duration.ofSeconds(5));
-            those.add(client);
+            leaderClients.add(client);
             held.add(holds.sure(client, "fault/stale-" + i, lease));
         }
         List<Future<?>> renewals = new ArrayList<>();
@@ -169,7 +169,7 @@ class EtcdFaultTest {
             // The old leader must not learn of its successor before it responds.
             cluster.cutOff(leader);
             for (int i = 0; i < 6; i++) {
-                LockBackend client = those.get(i);
+                LockBackend client = leaderClients.get(i);
                 Hold hold = held.get(i);
                 renewals.add(threads.submit(() -> holds.renew(client, hold)));
             }
@@ -211,7 +211,7 @@ class EtcdFaultTest {
     }
 
     @Test
-    void leadersChangeAllTheTime() throws Exception {
+    void leaderChangesRepeatedly() throws Exception {
         load();
         for (int i = 0; i < (THOROUGH ? 10 : 5); i++) {
             int leader = cluster.leader();
@@ -236,13 +236,13 @@ class EtcdFaultTest {
         int leader = cluster.leader();
         int follower = (leader + 1) % 3;
         for (int cut : List.of(leader, follower)) {
-            Ways only = new Ways(List.of(cluster.member(cut)));
-            ways.add(only);
-            LockBackend lonely = only.connect(CALL_TIMEOUT);
+            ClientProxies only = new ClientProxies(List.of(cluster.member(cut)));
+            proxies.add(only);
+            LockBackend isolated = only.connect(CALL_TIMEOUT);
             if (load == null) {
                 load();
             }
-            try (Load there = new Load(holds, List.of(lonely), NAMES, LEASE, CALL_TIMEOUT)) {
+            try (Load there = new Load(holds, List.of(isolated), NAMES, LEASE, CALL_TIMEOUT)) {
                 there.awaitService(SERVICE);
                 cluster.cutOff(cut);
                 try {
@@ -264,12 +264,12 @@ class EtcdFaultTest {
     void aClientIsCutOffFromTheLeader() {
         load();
         int leader = cluster.leader();
-        ways.get(0).refuse(leader);
+        proxies.get(0).refuse(leader);
         load.awaitService(SERVICE);
-        ways.get(0).mend(leader);
-        ways.get(0).blackHole(leader);
+        proxies.get(0).mend(leader);
+        proxies.get(0).blackHole(leader);
         load.awaitService(SERVICE);
-        ways.get(0).mend(leader);
+        proxies.get(0).mend(leader);
         load.awaitService(SERVICE);
     }
 
@@ -278,10 +278,10 @@ class EtcdFaultTest {
     void aClientIsCutOffFromAMajority() {
         load();
         for (int left = 0; left < (THOROUGH ? 3 : 1); left++) {
-            ways.get(0).blackHole((left + 1) % 3);
-            ways.get(0).refuse((left + 2) % 3);
+            proxies.get(0).blackHole((left + 1) % 3);
+            proxies.get(0).refuse((left + 2) % 3);
             load.awaitService(SERVICE);
-            ways.get(0).mend();
+            proxies.get(0).mend();
         }
         load.awaitService(SERVICE);
     }
@@ -291,8 +291,8 @@ class EtcdFaultTest {
     @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutOffFromAll() throws Exception {
         load();
-        Ways own = new Ways(cluster.members());
-        ways.add(own);
+        ClientProxies own = new ClientProxies(cluster.members());
+        proxies.add(own);
         AtomicBoolean lost = new AtomicBoolean();
         try (LockClient locks =
                 LockClient.builder(own.connect(CALL_TIMEOUT)).lease(LEASE).build()) {
@@ -300,7 +300,7 @@ class EtcdFaultTest {
             lease.onLoss(loss -> lost.set(true));
             for (int i = 0; i < 3; i++) {
                 own.blackHole(i);
-                ways.get(0).blackHole(i);
+                proxies.get(0).blackHole(i);
             }
             Hold next = holds.sure(clients.get(1), "fault/cut", LEASE);
             // isHeld() reads the clock, while the callback can be late on a busy machine.
@@ -311,7 +311,7 @@ class EtcdFaultTest {
             // The other clients are served meanwhile, and this one is served again after the repair.
             load.awaitService(SERVICE, 1, 3);
             own.mend();
-            ways.get(0).mend();
+            proxies.get(0).mend();
             load.awaitService(SERVICE);
             try (Lease again = locks.lock("fault/cut").acquire()) {
                 assertThat(again.token()).isGreaterThan(next.token);

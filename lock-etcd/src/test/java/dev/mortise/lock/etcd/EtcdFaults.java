@@ -31,12 +31,12 @@ class EtcdFaults implements Faults {
     private static final Duration STOPPED = Duration.ofSeconds(2);
 
     /** Matches a gRPC keep-alive or revocation: a flag byte, a four-byte length, and then field 1 as a varint. */
-    private static final Pattern OF_A_LEASE = Pattern.compile("\\x00{4}[\\x02-\\x0b]\\x08");
+    private static final Pattern LEASE_REQUEST = Pattern.compile("\\x00{4}[\\x02-\\x0b]\\x08");
 
     private final List<EtcdServer> servers;
     private final @Nullable EtcdCluster cluster;
     private final List<TcpProxy> networks;
-    private final List<Late> doors;
+    private final List<DelayingProxy> delayingProxies;
     private final List<ClockShim.Clock> clocks;
 
     /**
@@ -44,19 +44,19 @@ class EtcdFaults implements Faults {
      *
      * @param cluster null for a single server
      * @param networks the proxies between clients and servers, in the servers' order
-     * @param doors the proxies that clients connect to, in front of {@code networks}
+     * @param delayingProxies the proxies that clients connect to, in front of {@code networks}
      * @param clocks the servers' clocks, in the same order; empty if they cannot be stepped
      */
     EtcdFaults(
             List<EtcdServer> servers,
             @Nullable EtcdCluster cluster,
             List<TcpProxy> networks,
-            List<Late> doors,
+            List<DelayingProxy> delayingProxies,
             List<ClockShim.Clock> clocks) {
         this.servers = List.copyOf(servers);
         this.cluster = cluster;
         this.networks = List.copyOf(networks);
-        this.doors = List.copyOf(doors);
+        this.delayingProxies = List.copyOf(delayingProxies);
         this.clocks = List.copyOf(clocks);
     }
 
@@ -70,7 +70,7 @@ class EtcdFaults implements Faults {
     public BooleanSupplier loseReply() {
         return TcpProxy.loseReplyTo(
                 request ->
-                        request.contains("tck~") || OF_A_LEASE.matcher(request).find(),
+                        request.contains("tck~") || LEASE_REQUEST.matcher(request).find(),
                 networks);
     }
 
@@ -169,7 +169,7 @@ class EtcdFaults implements Faults {
      * connections are therefore closed on the clients' side after a moment, and the clients continue over new ones.
      */
     private AutoCloseable requestsAreLate() {
-        doors.forEach(Late::keepBack);
+        delayingProxies.forEach(DelayingProxy::holdBack);
         Thread breaks = new Thread(
                 () -> {
                     try {
@@ -177,14 +177,14 @@ class EtcdFaults implements Faults {
                     } catch (InterruptedException e) {
                         // The fault is ending early.
                     }
-                    doors.forEach(Late::breakToClients);
+                    delayingProxies.forEach(DelayingProxy::disconnectClients);
                 },
                 "etcd-faults");
         breaks.start();
         return () -> {
             breaks.interrupt();
             breaks.join();
-            doors.forEach(Late::deliver);
+            delayingProxies.forEach(DelayingProxy::deliver);
         };
     }
 

@@ -96,7 +96,7 @@ class EtcdFenceTest {
 
     /** A waiter's key exists and has a create revision, but gives no comparison. */
     @Test
-    void aWaiterHasNone() throws Exception {
+    void waiterGetsNoComparison() throws Exception {
         EtcdFence fence = new EtcdFence(client);
         try (EtcdBackend holder = direct();
                 EtcdBackend waiter = direct()) {
@@ -131,7 +131,7 @@ class EtcdFenceTest {
     }
 
     @Test
-    void saysWhatItWasGiven() {
+    void invalidArgumentsAreRejected() {
         EtcdFence fence = new EtcdFence(client);
         assertThatThrownBy(() -> fence.of("", 1))
                 .isInstanceOf(IllegalArgumentException.class)
@@ -149,7 +149,7 @@ class EtcdFenceTest {
 
     /** Runs a claim's whole life cycle, and checks that the two kinds of backend exclude each other. */
     @Test
-    void anOwnClientLocksAsTheUriDoes() throws Exception {
+    void jetcdAndUriBackendsExcludeEachOther() throws Exception {
         try (LockBackend mine = own();
                 EtcdBackend theirs = direct()) {
             Claim held = claim("own", Duration.ofSeconds(30));
@@ -196,7 +196,7 @@ class EtcdFenceTest {
     }
 
     @Test
-    void aClientOfLocksWorksOverIt() throws InterruptedException {
+    void lockClientWorksOverJetcd() throws InterruptedException {
         try (LockClient locks = LockClient.builder(EtcdLocks.over(client)).build()) {
             long first = token(locks);
             assertThat(token(locks)).isGreaterThan(first);
@@ -211,7 +211,7 @@ class EtcdFenceTest {
 
     @Test
     @RealTime
-    void aClosedClientIsSaid() {
+    void closedJetcdClientIsReported() {
         Client closed =
                 Client.builder().endpoints("http://127.0.0.1:" + server.port()).build();
         try (LockBackend backend =

@@ -33,7 +33,7 @@ class EtcdProviderTest {
     }
 
     @Test
-    void badUrisAreRefusedBeforeAnyInput() {
+    void badUrisAreRejectedBeforeAnyIo() {
         assertBad("etcd://", "host", "etcd://host:2379");
         assertBad("etcd://a/x", "path", "prefix");
         assertBad("etcd://a?prefix=a%7Bb", "prefix");
@@ -58,7 +58,7 @@ class EtcdProviderTest {
     }
 
     @Test
-    void aServerThatIsDownIsSaid() {
+    void unreachableServerIsReported() {
         int port = Ports.free();
         assertThatThrownBy(() -> open("etcd://u:hunter2@127.0.0.1:" + port))
                 .isInstanceOfSatisfying(LockStoreException.class, e -> {
@@ -83,7 +83,7 @@ class EtcdProviderTest {
 
     /** A listed server that is down does not prevent the use of the others, in either order. */
     @Test
-    void oneServerOfThoseNamedIsEnoughAndIsFoundByItsScheme() throws InterruptedException {
+    void oneReachableServerIsEnough() throws InterruptedException {
         try (EtcdServer server = new EtcdServer()) {
             String down = "127.0.0.1:" + Ports.free();
             String up = "127.0.0.1:" + server.port();

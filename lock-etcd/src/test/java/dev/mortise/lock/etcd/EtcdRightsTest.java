@@ -122,7 +122,7 @@ class EtcdRightsTest {
         for (int i = 0; i < options.length; i += 2) {
             all.put(options[i], options[i + 1]);
         }
-        return Ways.connect("etcd://127.0.0.1:" + server.port(), CALL_TIMEOUT, all);
+        return ClientProxies.connect("etcd://127.0.0.1:" + server.port(), CALL_TIMEOUT, all);
     }
 
     private static Grant acquire(LockBackend backend, String name) throws InterruptedException {
@@ -130,7 +130,7 @@ class EtcdRightsTest {
     }
 
     /** Runs every backend operation, and asserts that each succeeds. */
-    private static void everything(LockBackend backend, String name) throws Exception {
+    private static void runAllOperations(LockBackend backend, String name) throws Exception {
         Grant held = acquire(backend, name);
         Claim second = Holds.claim(name, LEASE);
         assertThat(backend.acquire(second, Duration.ZERO).grant()).isEmpty();
@@ -171,15 +171,15 @@ class EtcdRightsTest {
     @Test
     void theListedRightsSuffice() throws Exception {
         try (LockBackend backend = open("user", "least", "password", "secret")) {
-            everything(backend, "a");
-            everything(backend, "../b/\0\u20ac");
+            runAllOperations(backend, "a");
+            runAllOperations(backend, "../b/\0\u20ac");
             assertThat(backend.toString()).doesNotContain("secret");
         }
     }
 
     /** Read-only, write-only, misplaced and absent permissions each give an error that points to the documentation. */
     @Test
-    void aMissingRightIsToldWithItsPlace() throws Exception {
+    void missingPermissionIsReported() throws Exception {
         user("reader", "secret", "read", RIGHTS);
         user("writer", "secret", "write", RIGHTS);
         user("elsewhere", "secret", "readwrite", "mortise2/");
@@ -198,7 +198,7 @@ class EtcdRightsTest {
             assertThat(e.mayHaveTakenEffect()).as(user).isFalse();
         }
         try (LockBackend backend = open("user", "elsewhere", "password", "secret", "prefix", "mortise2")) {
-            everything(backend, "a");
+            runAllOperations(backend, "a");
         }
     }
 
@@ -206,7 +206,7 @@ class EtcdRightsTest {
      * A holder whose role is revoked gets a clear error from renew and release, and recovers when the role is restored.
      */
     @Test
-    void aRightThatIsTakenAway() throws Exception {
+    void holderRecoversWhenARevokedRoleIsRestored() throws Exception {
         user("former", "secret", "readwrite", RIGHTS);
         String role = "role-" + number;
         try (LockBackend backend = open("user", "former", "password", "secret")) {
@@ -229,7 +229,7 @@ class EtcdRightsTest {
     }
 
     @Test
-    void aWrongPasswordIsThatAndIsNotShown() {
+    void wrongPasswordIsReportedButNotShown() {
         for (String[] options : List.of(
                 new String[] {"user", "least", "password", "wr0ng-p@ss"},
                 new String[] {"user", "nobody", "password", "wr0ng-p@ss"},
@@ -252,7 +252,7 @@ class EtcdRightsTest {
     }
 
     @Test
-    void passwordsWork() throws Exception {
+    void passwordsWithSpecialCharactersWork() throws Exception {
         int count = 0;
         for (String password : List.of("p@ss:w/rd?#%&= +", "w\u00f6rd\u20ac", "\"'\\ $(x)`", "a,b;c")) {
             String user = "us\u00e9r@" + ++count;
@@ -262,7 +262,7 @@ class EtcdRightsTest {
             }
             String encoded = URLEncoder.encode(password, StandardCharsets.UTF_8).replace("+", "%20");
             String uri = "etcd://us%C3%A9r%40" + count + ":" + encoded + "@127.0.0.1:" + server.port();
-            try (LockBackend backend = Ways.connect(uri, CALL_TIMEOUT, Map.of())) {
+            try (LockBackend backend = ClientProxies.connect(uri, CALL_TIMEOUT, Map.of())) {
                 assertThat(backend.release(acquire(backend, "p").claim())).isTrue();
                 assertThat(backend.toString()).doesNotContain(password).doesNotContain(encoded);
             }
@@ -271,13 +271,13 @@ class EtcdRightsTest {
 
     /** Credentials work on a server without authentication, and cause a warning. */
     @Test
-    void aPasswordThatNobodyAskedForIsTold() throws Exception {
+    void unneededPasswordCausesAWarning() throws Exception {
         try (EtcdServer open = new EtcdServer();
-                LockBackend backend = Ways.connect(
+                LockBackend backend = ClientProxies.connect(
                         "etcd://127.0.0.1:" + open.port(),
                         CALL_TIMEOUT,
                         Map.of("user", "least", "password", "secret"))) {
-            everything(backend, "a");
+            runAllOperations(backend, "a");
         }
         synchronized (logged) {
             assertThat(logged)
@@ -288,7 +288,7 @@ class EtcdRightsTest {
 
     /** The server forgets its auth tokens when it restarts, as it also does when they expire. */
     @Test
-    void anAuthTokenThatEndedIsAskedForAgain() throws Exception {
+    void expiredAuthTokenIsReplaced() throws Exception {
         try (LockBackend backend = open("user", "least", "password", "secret")) {
             Grant held = acquire(backend, "token");
             server.kill();
@@ -299,7 +299,7 @@ class EtcdRightsTest {
                             () -> backend.renew(List.of(held)),
                             answer -> !answer.live().isEmpty());
             assertThat(renewal.ended()).isEmpty();
-            everything(backend, "after");
+            runAllOperations(backend, "after");
             server.kill();
             server.start();
             await().atMost(Duration.ofSeconds(20))
@@ -313,7 +313,7 @@ class EtcdRightsTest {
      * call.
      */
     @Test
-    void aChangeOfRightsDoesNotDisturb() throws Exception {
+    void changeOfUsersDoesNotFailCalls() throws Exception {
         try (LockBackend backend = open("user", "least", "password", "secret")) {
             Grant held = acquire(backend, "changes");
             for (int i = 0; i < 3; i++) {
@@ -386,7 +386,7 @@ class EtcdRightsTest {
     }
 
     @Test
-    void prefixesThatAreNoneAreRefused() {
+    void invalidPrefixesAreRejected() {
         for (String prefix : List.of("", "/", "a/", "a//b", "a\0", "a b", "a".repeat(200), "\u00e9", "a\n")) {
             assertThatThrownBy(() -> open("user", "least", "password", "secret", "prefix", prefix)
                             .close())

@@ -31,7 +31,7 @@ final class EtcdStore implements Store {
     private final List<TcpProxy> networks = new ArrayList<>();
 
     /** The proxies that clients connect to, in front of {@link #networks}. */
-    private final List<Late> doors = new ArrayList<>();
+    private final List<DelayingProxy> delayingProxies = new ArrayList<>();
 
     private final List<EtcdServer> servers;
     private final boolean isView;
@@ -74,7 +74,7 @@ final class EtcdStore implements Store {
         this.servers = servers;
         server = servers.get(0);
         network = connectNetworks();
-        faults = new EtcdFaults(servers, cluster, networks, doors, clocks);
+        faults = new EtcdFaults(servers, cluster, networks, delayingProxies, clocks);
     }
 
     /** Creates a view of the same servers, behind its own proxies. */
@@ -86,7 +86,7 @@ final class EtcdStore implements Store {
         server = of.server;
         isView = true;
         network = connectNetworks();
-        faults = new EtcdFaults(servers, cluster, networks, doors, clocks);
+        faults = new EtcdFaults(servers, cluster, networks, delayingProxies, clocks);
     }
 
     private TcpProxy connectNetworks() {
@@ -94,7 +94,7 @@ final class EtcdStore implements Store {
             for (EtcdServer each : servers) {
                 TcpProxy behind = new TcpProxy(each.port());
                 networks.add(behind);
-                doors.add(new Late(behind.port()));
+                delayingProxies.add(new DelayingProxy(behind.port()));
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -125,15 +125,15 @@ final class EtcdStore implements Store {
 
     /** Returns the addresses that clients connect to. */
     List<Connections.Address> addresses() {
-        return doors.stream()
+        return delayingProxies.stream()
                 .map(each -> new Connections.Address("127.0.0.1", each.port()))
                 .toList();
     }
 
     private String hosts(int first) {
         List<String> all = new ArrayList<>();
-        for (int i = 0; i < doors.size(); i++) {
-            all.add("127.0.0.1:" + doors.get((first + i) % doors.size()).port());
+        for (int i = 0; i < delayingProxies.size(); i++) {
+            all.add("127.0.0.1:" + delayingProxies.get((first + i) % delayingProxies.size()).port());
         }
         return String.join(",", all);
     }
@@ -184,7 +184,7 @@ final class EtcdStore implements Store {
 
     @Override
     public void close() {
-        doors.forEach(Late::close);
+        delayingProxies.forEach(DelayingProxy::close);
         networks.forEach(TcpProxy::close);
         if (isView) {
             return;

@@ -28,7 +28,7 @@ class EtcdTlsTest extends TlsSuite {
 
     @Override
     protected LockBackend open(String address, boolean tls, Map<String, String> options, Duration callTimeout) {
-        return Ways.connect(advice(tls) + address, callTimeout, options);
+        return ClientProxies.connect(advice(tls) + address, callTimeout, options);
     }
 
     @Override

@@ -22,19 +22,19 @@ class GrpcTransportTest {
      * threads that each open a stream must not deadlock.
      */
     @Test
-    void streamsThatEndAtOnceHoldNobodyUp() throws Exception {
-        List<Connections.Address> nobody = List.of(
+    void streamsThatEndImmediatelyCauseNoDeadlock() throws Exception {
+        List<Connections.Address> unreachable = List.of(
                 new Connections.Address("127.0.0.1", Ports.free()), new Connections.Address("127.0.0.1", Ports.free()));
-        Connections connections = new Connections("etcd://nobody", nobody, null, Duration.ofMillis(250));
+        Connections connections = new Connections("etcd://nobody", unreachable, null, Duration.ofMillis(250));
         Transport requests = new GrpcTransport(connections, new Login(connections, null, () -> ""), 1);
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> all = new ArrayList<>();
         AtomicBoolean over = new AtomicBoolean();
         for (int i = 0; i < 6; i++) {
-            boolean beats = i % 2 == 0;
+            boolean sendsKeepAlives = i % 2 == 0;
             all.add(threads.submit(() -> {
                 while (!over.get()) {
-                    if (beats) {
+                    if (sendsKeepAlives) {
                         requests.keepAlive(1).cancel(false);
                     } else {
                         requests.watch("k").close();

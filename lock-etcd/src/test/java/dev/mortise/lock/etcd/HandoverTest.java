@@ -97,7 +97,7 @@ class HandoverTest extends InterceptedFixture {
             assertThat(Thread.interrupted()).isTrue();
         }
 
-        await().until(() -> backend.known() == 0);
+        await().until(() -> backend.claimCount() == 0);
         assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(successor.token());
     }
 
@@ -192,7 +192,7 @@ class HandoverTest extends InterceptedFixture {
 
         if (!closes) {
             clock.addAndGet(LONG.toNanos());
-            await().until(() -> backend.known() == 0);
+            await().until(() -> backend.claimCount() == 0);
         }
         backend.close();
 

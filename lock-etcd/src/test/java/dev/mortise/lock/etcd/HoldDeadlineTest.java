@@ -118,7 +118,7 @@ class HoldDeadlineTest {
     }
 
     @Test
-    void ofTwoThreadsThatAdoptOneTicketOneGetsNothing() throws Exception {
+    void onlyOneOfTwoThreadsAdoptsATicket() throws Exception {
         DistributedLock lock = clients.client(Via.URI, 30, server.port()).lock("a");
         for (int round = 0; round < 20; round++) {
             String ticket = lock.tryAcquire(PATIENCE).orElseThrow().detach();

@@ -51,11 +51,11 @@ final class Intercepted {
     /** A watch that is established and reports nothing. */
     private static KeyWatch silentWatch(Object[] arguments) {
         if (arguments.length == 2) {
-            ((KeyWatch.Departures) arguments[1]).begun(0);
+            ((KeyWatch.DeletionListener) arguments[1]).begun(0);
         }
-        KeyWatch watching = new KeyWatch(closed -> {});
-        watching.begin();
-        return watching;
+        KeyWatch keyWatch = new KeyWatch(closed -> {});
+        keyWatch.begin();
+        return keyWatch;
     }
 
     /** Handles the next transaction that writes, and passes on all others. */

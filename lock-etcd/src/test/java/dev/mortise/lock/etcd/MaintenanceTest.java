@@ -93,7 +93,7 @@ class MaintenanceTest {
     /** The stub server refuses requests as a learner of etcd 3.6 does. Earlier versions use UNAVAILABLE. */
     @ParameterizedTest
     @EnumSource
-    void aLearnerIsPassedOver(Via via) throws Exception {
+    void learnerIsSkipped(Via via) throws Exception {
         NettyServerBuilder builder = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0));
         for (var service : List.of(KVGrpc.getServiceDescriptor(), LeaseGrpc.getServiceDescriptor())) {
             ServerServiceDefinition.Builder refusing = ServerServiceDefinition.builder(service);

@@ -16,12 +16,12 @@ class SeededBugTest {
     /** The quarantine that follows must not be excused as that of a crashed holder. */
     @Test
     void releaseLeavesItsMarker() throws Exception {
-        Seeds.assertFound(() -> LockTck.broken(new Mistaken(), "2.4").keySet());
+        Seeds.assertFound(() -> LockTck.broken(new BuggyStore(), "2.4").keySet());
     }
 
     /** A store whose clients never delete a marker, and are otherwise correct. */
-    private static final class Mistaken implements Store {
-        private final EtcdStore right = new EtcdStore(EtcdServer.DEFAULT_ELECTIONS.toArray(new String[0]));
+    private static final class BuggyStore implements Store {
+        private final EtcdStore correct = new EtcdStore(EtcdServer.DEFAULT_ELECTIONS.toArray(new String[0]));
 
         @Override
         public LockBackend connect() {
@@ -31,7 +31,7 @@ class SeededBugTest {
         @Override
         public LockBackend connect(Duration callTimeout) {
             BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
-            Intercepted client = new Intercepted(right.addresses(), context);
+            Intercepted client = new Intercepted(correct.addresses(), context);
             client.onTxn = request -> client.real.txn(request.toBuilder()
                     .clearSuccess()
                     .addAllSuccess(request.getSuccessList().stream()
@@ -46,12 +46,12 @@ class SeededBugTest {
 
         @Override
         public void evict(String name) {
-            right.evict(name);
+            correct.evict(name);
         }
 
         @Override
         public void close() {
-            right.close();
+            correct.close();
         }
     }
 }

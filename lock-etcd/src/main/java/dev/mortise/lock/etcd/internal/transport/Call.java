@@ -65,7 +65,7 @@ public final class Call<R> {
                         retryOrThrow(done, Failures.unwrap(e), mostFailures);
                     }
                 } else if (limit.isOver()) {
-                    throw Failures.late(transport.server(), unanswered || !pending.isEmpty(), lastFailure);
+                    throw Failures.timeout(transport.server(), unanswered || !pending.isEmpty(), lastFailure);
                 } else if (nextSend.isOver()) {
                     pending.forEach(silent -> transport.failOver(silent.connection(), true));
                     send();

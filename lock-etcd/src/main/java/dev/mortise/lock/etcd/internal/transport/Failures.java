@@ -47,15 +47,15 @@ public final class Failures {
     private Failures() {}
 
     /** A timeout, with the failure that preceded it, if any. */
-    public static StoreFailure late(String server, boolean effect, @Nullable StoreFailure before) {
+    public static StoreFailure timeout(String server, boolean effect, @Nullable StoreFailure before) {
         String what = "no answer in time from " + server;
         if (before == null) {
             return StoreFailure.unavailable(
                     what, "check that a majority of its servers run and can be reached", effect, null);
         }
-        String met = String.valueOf(before.getMessage());
+        String previous = String.valueOf(before.getMessage());
         return StoreFailure.unavailable(
-                met.contains("no answer in time") ? met : what + "; before that: " + met,
+                previous.contains("no answer in time") ? previous : what + "; before that: " + previous,
                 before.advice(),
                 effect || before.mayHaveTakenEffect(),
                 before.getCause());
@@ -76,32 +76,32 @@ public final class Failures {
      */
     public static StoreFailure of(Throwable failure, String server, boolean sent, Kind kind) {
         Status status = Status.fromThrowable(failure);
-        String said = status.getDescription() == null ? "" : status.getDescription();
-        String lower = said.toLowerCase(Locale.ROOT);
+        String description = status.getDescription() == null ? "" : status.getDescription();
+        String lower = description.toLowerCase(Locale.ROOT);
         if (lower.contains("requested lease not found")) {
             return new LeaseGone(failure);
         }
         if (lower.contains("invalid auth token") || lower.contains("revision of auth store is old")) {
-            return new StaleToken(server + " no longer accepts this client's auth token: " + said, failure);
+            return new StaleToken(server + " no longer accepts this client's auth token: " + description, failure);
         }
         if (lower.contains("user name is empty")) {
             return rejected(
-                    server, said, "give user and password (or password-file) in the URI or as options", failure);
+                    server, description, "give user and password (or password-file) in the URI or as options", failure);
         }
         if (lower.contains("authentication failed")) {
-            return rejected(server, said, "check user and password", failure);
+            return rejected(server, description, "check user and password", failure);
         }
         if (lower.contains("permission denied")) {
-            return rejected(server, said, "grant the user the permissions listed in docs/stores/etcd.md", failure);
+            return rejected(server, description, "grant the user the permissions listed in docs/stores/etcd.md", failure);
         }
         if (lower.contains("database space exceeded")) {
             // etcd applies the write that exceeds the quota, and then reports this error.
-            return failed(server, said, "free space in etcd: compact, defragment, disarm the alarm", failure);
+            return failed(server, description, "free space in etcd: compact, defragment, disarm the alarm", failure);
         }
         if (lower.contains("corrupt")) {
             return failed(
                     server,
-                    said,
+                    description,
                     "check etcd's alarms, and do not rely on the cluster until they are resolved",
                     failure);
         }
@@ -109,7 +109,7 @@ public final class Failures {
         if (Stream.of("not supported for learner", "etcdserver: not capable", "etcdserver: not leader")
                 .anyMatch(lower::contains)) {
             return StoreFailure.unavailable(
-                    server + ": " + said, "list voting members that have finished starting", sent, failure);
+                    server + ": " + description, "list voting members that have finished starting", sent, failure);
         }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
@@ -117,10 +117,10 @@ public final class Failures {
         }
         switch (status.getCode()) {
             case UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, INTERNAL, UNKNOWN, ABORTED, RESOURCE_EXHAUSTED -> {
-                String root = root(failure, said);
-                boolean late = status.getCode() == Status.Code.DEADLINE_EXCEEDED;
+                String root = root(failure, description);
+                boolean timeout = status.getCode() == Status.Code.DEADLINE_EXCEEDED;
                 return StoreFailure.unavailable(
-                        late ? "no answer in time from " + server : server + ": " + root,
+                        timeout ? "no answer in time from " + server : server + ": " + root,
                         lower.contains("leader") || lower.contains("etcdserver: request timed out")
                                 ? "check that a majority of its servers run and can reach each other"
                                 : "check that the server runs and can be reached" + hint(kind, root),
@@ -128,7 +128,7 @@ public final class Failures {
                         failure);
             }
             default -> {
-                return failed(server, said.isEmpty() ? status.toString() : said, "check the server log", failure);
+                return failed(server, description.isEmpty() ? status.toString() : description, "check the server log", failure);
             }
         }
     }
@@ -147,20 +147,20 @@ public final class Failures {
     }
 
     /** An error from the access check, which runs before a request is applied. */
-    private static StoreFailure rejected(String server, String said, String advice, Throwable failure) {
-        return new StoreFailure(server + ": " + said, advice, false, failure);
+    private static StoreFailure rejected(String server, String description, String advice, Throwable failure) {
+        return new StoreFailure(server + ": " + description, advice, false, failure);
     }
 
-    private static StoreFailure failed(String server, String said, String advice, Throwable failure) {
-        return new StoreFailure(server + ": " + said, advice, true, failure);
+    private static StoreFailure failed(String server, String description, String advice, Throwable failure) {
+        return new StoreFailure(server + ": " + description, advice, true, failure);
     }
 
-    private static String root(Throwable failure, String said) {
+    private static String root(Throwable failure, String description) {
         Throwable deepest = failure;
         while (deepest.getCause() != null && deepest.getCause() != deepest) {
             deepest = deepest.getCause();
         }
-        String message = deepest == failure ? said : deepest.getMessage();
+        String message = deepest == failure ? description : deepest.getMessage();
         return message == null || message.isEmpty() ? deepest.getClass().getSimpleName() : message;
     }
 }

@@ -183,15 +183,15 @@ public final class GrpcTransport implements Transport {
     }
 
     @Override
-    public KeyWatch watch(KeyRange keys, KeyWatch.Departures to) {
+    public KeyWatch watch(KeyRange keys, KeyWatch.DeletionListener listener) {
         return subscribe(
-                WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), to);
+                WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), listener);
     }
 
-    private KeyWatch subscribe(WatchCreateRequest.Builder request, KeyWatch.@Nullable Departures to) {
+    private KeyWatch subscribe(WatchCreateRequest.Builder request, KeyWatch.@Nullable DeletionListener listener) {
         WatchStream stream = stream();
         if (stream != null) {
-            return stream.watch(request, to);
+            return stream.watch(request, listener);
         }
         KeyWatch ended = new KeyWatch(closed -> {});
         ended.end();

@@ -156,12 +156,12 @@ public final class JetcdTransport implements Transport {
     }
 
     /** Waits for a response to a request that is not retried. */
-    public static <T> T answer(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
+    public static <T> T awaitResponse(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
         try {
             T response = limit.await(future);
             if (response == null) {
                 future.cancel(true);
-                throw Failures.late(SHOWN, true, null);
+                throw Failures.timeout(SHOWN, true, null);
             }
             return response;
         } catch (ExecutionException e) {
@@ -185,38 +185,38 @@ public final class JetcdTransport implements Transport {
 
     @Override
     public KeyWatch watch(String key) {
-        KeyWatch watching = new KeyWatch(this::cancel);
+        KeyWatch keyWatch = new KeyWatch(this::cancel);
         Watch.Listener listener = Watch.listener(
                 response -> {
                     if (response.getEvents().isEmpty()) {
-                        watching.begin();
+                        keyWatch.begin();
                     } else {
-                        watching.fire();
+                        keyWatch.fire();
                     }
                 },
-                failure -> watching.end(),
-                watching::end);
+                failure -> keyWatch.end(),
+                keyWatch::end);
         WatchOption option = WatchOption.builder()
                 .withCreateNotify(true)
                 .withNoPut(true)
                 .withRequireLeader(true)
                 .build();
         try {
-            watchers.put(watching, client.getWatchClient().watch(ByteSequence.from(Ops.bytes(key)), option, listener));
+            watchers.put(keyWatch, client.getWatchClient().watch(ByteSequence.from(Ops.bytes(key)), option, listener));
         } catch (EtcdException | IllegalStateException e) {
-            watching.end();
+            keyWatch.end();
         }
-        return watching;
+        return keyWatch;
     }
 
     /** Returns null, because jetcd resumes a broken watch by itself and hides any missed events. */
     @Override
-    public @Nullable KeyWatch watch(KeyRange keys, KeyWatch.Departures to) {
+    public @Nullable KeyWatch watch(KeyRange keys, KeyWatch.DeletionListener listener) {
         return null;
     }
 
-    private void cancel(KeyWatch watching) {
-        Watch.Watcher watcher = watchers.remove(watching);
+    private void cancel(KeyWatch keyWatch) {
+        Watch.Watcher watcher = watchers.remove(keyWatch);
         if (watcher != null) {
             watcher.close();
         }

@@ -10,14 +10,14 @@ import java.util.function.Consumer;
 public final class KeyWatch implements AutoCloseable {
 
     /** Receives deletions in order, on the network thread. Must not block. */
-    public interface Departures {
+    public interface DeletionListener {
 
         /** Every deletion after this revision will be reported. */
         void begun(long revision);
 
-        void gone(String key, long revision);
+        void deleted(String key, long revision);
 
-        void over();
+        void ended();
     }
 
     private final CompletableFuture<Boolean> begun = new CompletableFuture<>();

@@ -94,7 +94,7 @@ public final class Login {
                 stale.logins.remove(server);
                 login.completeExceptionally(
                         response.isCancelled()
-                                ? Failures.late(server.shown(), false, null)
+                                ? Failures.timeout(server.shown(), false, null)
                                 : Failures.unwrap(failure).withoutEffect());
                 return;
             }

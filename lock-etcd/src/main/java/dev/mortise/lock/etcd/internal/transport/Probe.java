@@ -72,7 +72,7 @@ final class Probe {
         List<StoreFailure> unreached = new ArrayList<>();
         responses.forEach((server, response) -> {
             if (!response.isDone()) {
-                unreached.add(Failures.late(server.shown(), false, null));
+                unreached.add(Failures.timeout(server.shown(), false, null));
                 return;
             }
             try {

@@ -43,7 +43,7 @@ public interface Transport extends AutoCloseable {
      */
     void failOver(int connection, boolean silent);
 
-    /** Whether transactions can compare a key range, and {@link #watch(KeyRange, KeyWatch.Departures)} works. */
+    /** Whether transactions can compare a key range, and {@link #watch(KeyRange, KeyWatch.DeletionListener)} works. */
     boolean supportsRanges();
 
     CompletableFuture<Result> txn(TxnRequest request);
@@ -62,7 +62,7 @@ public interface Transport extends AutoCloseable {
 
     /** Watches for all deletions in a queue, without gaps. Returns null if that is not supported. */
     @Nullable
-    KeyWatch watch(KeyRange keys, KeyWatch.Departures to);
+    KeyWatch watch(KeyRange keys, KeyWatch.DeletionListener listener);
 
     /** Checks the servers at connect, and returns the versions that they report. */
     Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException;

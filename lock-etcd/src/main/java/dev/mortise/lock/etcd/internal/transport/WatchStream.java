@@ -43,35 +43,35 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     }
 
     private final class Subscription {
-        final KeyWatch watching = new KeyWatch(closed -> remove(this));
-        final KeyWatch.@Nullable Departures to;
+        final KeyWatch keyWatch = new KeyWatch(closed -> remove(this));
+        final KeyWatch.@Nullable DeletionListener listener;
         long id = -1;
         boolean unwanted;
 
-        Subscription(KeyWatch.@Nullable Departures to) {
-            this.to = to;
+        Subscription(KeyWatch.@Nullable DeletionListener listener) {
+            this.listener = listener;
         }
 
         void deliver(WatchResponse response) {
             if (response.getCreated()) {
-                if (to != null) {
-                    to.begun(response.getHeader().getRevision());
+                if (listener != null) {
+                    listener.begun(response.getHeader().getRevision());
                 }
-                watching.begin();
+                keyWatch.begin();
             }
             for (Event event : response.getEventsList()) {
-                if (to != null) {
-                    to.gone(event.getKv().getKey().toStringUtf8(), event.getKv().getModRevision());
+                if (listener != null) {
+                    listener.deleted(event.getKv().getKey().toStringUtf8(), event.getKv().getModRevision());
                 }
-                watching.fire();
+                keyWatch.fire();
             }
         }
 
         void end() {
-            if (to != null) {
-                to.over();
+            if (listener != null) {
+                listener.ended();
             }
-            watching.end();
+            keyWatch.end();
         }
     }
 
@@ -85,19 +85,19 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     }
 
     /** Watches from the current revision, because etcd delivers past events only every 100 ms. */
-    KeyWatch watch(WatchCreateRequest.Builder request, KeyWatch.@Nullable Departures to) {
-        Subscription subscription = new Subscription(to);
+    KeyWatch watch(WatchCreateRequest.Builder request, KeyWatch.@Nullable DeletionListener listener) {
+        Subscription subscription = new Subscription(listener);
         synchronized (this) {
             if (!over.get()) {
                 requested.add(subscription);
                 call.sendMessage(WatchRequest.newBuilder()
                         .setCreateRequest(request.addFilters(WatchCreateRequest.FilterType.NOPUT))
                         .build());
-                return subscription.watching;
+                return subscription.keyWatch;
             }
         }
         subscription.end();
-        return subscription.watching;
+        return subscription.keyWatch;
     }
 
     private synchronized void remove(Subscription subscription) {

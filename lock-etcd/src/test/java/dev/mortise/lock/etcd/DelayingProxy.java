@@ -14,34 +14,34 @@ import java.util.concurrent.ConcurrentHashMap;
  * after their sender has given up. A plain delay cannot reorder requests, because an etcd client sends them all over
  * one connection. Thread-safe.
  */
-final class Late implements AutoCloseable {
-    private final ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+final class DelayingProxy implements AutoCloseable {
+    private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
     private final int to;
-    private final Set<Way> ways = ConcurrentHashMap.newKeySet();
+    private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
     /** Starts a proxy for the server at this loopback port. */
-    Late(int to) throws IOException {
+    DelayingProxy(int to) throws IOException {
         this.to = to;
         daemon(this::accept);
     }
 
     int port() {
-        return door.getLocalPort();
+        return listener.getLocalPort();
     }
 
     /** Holds back everything that is sent over the existing connections. Later connections work normally. */
-    void keepBack() {
-        ways.forEach(Way::keepBack);
+    void holdBack() {
+        connections.forEach(Connection::holdBack);
     }
 
     /** Closes the clients' side of the connections that were held back. */
-    void breakToClients() {
-        ways.forEach(Way::breakToClient);
+    void disconnectClients() {
+        connections.forEach(Connection::disconnectClient);
     }
 
     /** Sends the held-back bytes to the server. */
     void deliver() {
-        ways.forEach(Way::deliver);
+        connections.forEach(Connection::deliver);
     }
 
     private static void daemon(Runnable work) {
@@ -51,19 +51,19 @@ final class Late implements AutoCloseable {
     }
 
     private void accept() {
-        while (!door.isClosed()) {
+        while (!listener.isClosed()) {
             try {
-                Way way = new Way(door.accept());
-                ways.add(way);
-                daemon(way::requests);
-                daemon(way::replies);
+                Connection connection = new Connection(listener.accept());
+                connections.add(connection);
+                daemon(connection::requests);
+                daemon(connection::replies);
             } catch (IOException e) {
                 // The proxy was closed, or the server is down.
             }
         }
     }
 
-    private final class Way {
+    private final class Connection {
         private final Socket client;
         private final Socket server;
         private final ByteArrayOutputStream kept = new ByteArrayOutputStream();
@@ -72,11 +72,11 @@ final class Late implements AutoCloseable {
          * Whether requests are being held back. Once they have been, the client's disconnect is also hidden from the
          * server.
          */
-        private boolean keeps;
+        private boolean holding;
 
         private boolean wasKept;
 
-        Way(Socket client) throws IOException {
+        Connection(Socket client) throws IOException {
             this.client = client;
             try {
                 server = new Socket(InetAddress.getLoopbackAddress(), to);
@@ -88,12 +88,12 @@ final class Late implements AutoCloseable {
             server.setTcpNoDelay(true);
         }
 
-        private synchronized void keepBack() {
-            keeps = true;
+        private synchronized void holdBack() {
+            holding = true;
             wasKept = true;
         }
 
-        private void breakToClient() {
+        private void disconnectClient() {
             if (isKept()) {
                 close(client);
             }
@@ -104,8 +104,8 @@ final class Late implements AutoCloseable {
         }
 
         private synchronized void deliver() {
-            if (keeps) {
-                keeps = false;
+            if (holding) {
+                holding = false;
                 try {
                     kept.writeTo(server.getOutputStream());
                 } catch (IOException e) {
@@ -116,7 +116,7 @@ final class Late implements AutoCloseable {
         }
 
         private synchronized void pass(byte[] bytes, int length) throws IOException {
-            if (keeps) {
+            if (holding) {
                 kept.write(bytes, 0, length);
             } else {
                 server.getOutputStream().write(bytes, 0, length);
@@ -161,7 +161,7 @@ final class Late implements AutoCloseable {
         private void close() {
             close(client);
             close(server);
-            ways.remove(this);
+            connections.remove(this);
         }
 
         private static void close(Socket socket) {
@@ -176,10 +176,10 @@ final class Late implements AutoCloseable {
     @Override
     public void close() {
         try {
-            door.close();
+            listener.close();
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        ways.forEach(Way::close);
+        connections.forEach(Connection::close);
     }
 }

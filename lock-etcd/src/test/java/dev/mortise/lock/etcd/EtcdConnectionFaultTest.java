@@ -53,7 +53,7 @@ import org.junit.jupiter.api.Test;
  * faults.
  */
 @RealTime
-class EtcdCarrierTest {
+class EtcdConnectionFaultTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 
     /** Whether to run more rounds of each test. */
@@ -69,7 +69,7 @@ class EtcdCarrierTest {
     private final Holds holds = new Holds();
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private String name;
-    private Ways network;
+    private ClientProxies network;
     private LockBackend far;
     private LockBackend near;
 
@@ -86,13 +86,13 @@ class EtcdCarrierTest {
     @BeforeEach
     void connect() {
         name = "carrier-" + ++number;
-        network = new Ways(List.of(server));
+        network = new ClientProxies(List.of(server));
         far = network.connect(CALL_TIMEOUT);
-        near = Ways.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
+        near = ClientProxies.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
     }
 
     @AfterEach
-    void judge() throws InterruptedException {
+    void checkHistory() throws InterruptedException {
         network.mend();
         holds.judge(false);
         network.close();
@@ -101,7 +101,7 @@ class EtcdCarrierTest {
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
     }
 
-    private TcpProxy way() {
+    private TcpProxy proxy() {
         return network.to(0);
     }
 
@@ -150,11 +150,11 @@ class EtcdCarrierTest {
      * network does.
      */
     @Test
-    void aStreamThatEndsInSilence() throws Exception {
+    void renewalRecoversFromASilentStream() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
         assertThat(holds.renew(far, hold)).isTrue();
         for (TcpProxy.Mode mode : List.of(TcpProxy.Mode.DROP, TcpProxy.Mode.HOLD)) {
-            way().replies(mode);
+            proxy().replies(mode);
             for (int i = 0; i < 2; i++) {
                 Stopwatch watch = Stopwatch.start();
                 Throwable thrown = catchThrowable(() -> {
@@ -205,7 +205,7 @@ class EtcdCarrierTest {
 
     /** A successful keep-alive does not prove that a key on the lease still exists. */
     @Test
-    void aKeyThatWasDeletedUnderALivingLeaseHasEnded() throws Exception {
+    void keyDeletedFromALiveLeaseHasEnded() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         server.evict(name);
         Hold next = holds.sure(far, name, LEASE);
@@ -221,7 +221,7 @@ class EtcdCarrierTest {
 
     /** A key that was recreated under the same name has another create revision, and so is not the claim. */
     @Test
-    void aKeyThatWasMadeAnewIsNotTheClaim() throws Exception {
+    void recreatedKeyIsNotTheClaim() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         server.delete(keyOf(hold.grant));
         server.ctl("put", keyOf(hold.grant), "forged");
@@ -231,7 +231,7 @@ class EtcdCarrierTest {
     }
 
     @Test
-    void theServerIsRestartedUnderALease() throws Exception {
+    void leaseSurvivesAServerRestart() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         server.kill();
         assertThat(catchThrowable(() -> near.renew(List.of(hold.grant)).live().forEach(g -> {
@@ -253,13 +253,13 @@ class EtcdCarrierTest {
 
     /** Compaction removes the revision at which the wait began. */
     @Test
-    void theHistoryIsCompactedDuringAWait() throws Exception {
+    void waitSurvivesACompaction() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(25));
         compact();
         // This forces a new watch, after the original revision has been compacted.
-        way().cut();
+        proxy().cut();
         compact();
         assertThat(holds.release(near, hold)).isTrue();
         Grant grant = wait.get(20, TimeUnit.SECONDS).grant().orElseThrow();
@@ -283,12 +283,12 @@ class EtcdCarrierTest {
 
     /** The release happens while the waiter's connection is broken. */
     @Test
-    void aReleaseThatTheWatchMissed() throws Exception {
+    void waiterRecoversFromAMissedRelease() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(25));
-        way().refuse(true);
-        way().cut();
+        proxy().refuse(true);
+        proxy().cut();
         assertThat(holds.release(near, hold)).isTrue();
         network.mend();
         assertGrantedOrUnknown(wait, second);
@@ -322,15 +322,15 @@ class EtcdCarrierTest {
 
     /** The waiter's etcd lease expires during the wait. A key that has left the queue must not be granted the lock. */
     @Test
-    void aWaiterWhoseOwnLeaseEndedMeanwhile() throws Exception {
+    void waiterWhoseLeaseExpiredGetsNoStaleGrant() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, SHORT);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
-        way().requests(TcpProxy.Mode.DROP);
+        proxy().requests(TcpProxy.Mode.DROP);
         // The waiter's key expires while its call is still waiting.
         await().atMost(Duration.ofSeconds(15)).until(() -> keys() == 1);
-        way().cut();
-        way().heal();
+        proxy().cut();
+        proxy().heal();
         assertThat(holds.release(near, hold)).isTrue();
         try {
             wait.get(40, TimeUnit.SECONDS).grant().ifPresent(grant -> {
@@ -347,7 +347,7 @@ class EtcdCarrierTest {
 
     /** An administrator deletes the waiter's key. The waiter rejoins the queue, or fails with a store exception. */
     @Test
-    void aWaiterWhoseKeyWasDeleted() throws Exception {
+    void waiterWhoseKeyWasDeletedRejoinsOrFails() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
@@ -391,8 +391,8 @@ class EtcdCarrierTest {
     // Lost responses
 
     @Test
-    void theAnswerToAnAcquireIsLost() throws Exception {
-        way().replies(TcpProxy.Mode.DROP);
+    void acquireResponseIsLost() throws Exception {
+        proxy().replies(TcpProxy.Mode.DROP);
         Claim claim = Holds.claim(name, LEASE);
         assertThat(unanswered(() -> far.acquire(claim, Duration.ZERO)).mayHaveTakenEffect())
                 .isTrue();
@@ -404,10 +404,10 @@ class EtcdCarrierTest {
     }
 
     @Test
-    void theAnswerToARenewalIsLost() throws Exception {
+    void renewalResponseIsLost() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
         long before = hold.grant.since();
-        way().loseReplyTo(request -> true);
+        proxy().loseReplyTo(request -> true);
         try {
             assertThat(far.renew(List.of(hold.grant)).ended()).isEmpty();
         } catch (LockStoreException e) {
@@ -421,10 +421,10 @@ class EtcdCarrierTest {
     }
 
     @Test
-    void theAnswerToAReleaseIsLost() throws Exception {
+    void releaseResponseIsLost() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
         hold.until = System.nanoTime();
-        way().replies(TcpProxy.Mode.DROP);
+        proxy().replies(TcpProxy.Mode.DROP);
         unanswered(() -> far.release(hold.claim));
         Hold next = holds.sure(near, name, LEASE);
         network.mend();
@@ -436,12 +436,12 @@ class EtcdCarrierTest {
 
     /** The next waiter belongs to the same client as the release whose response is lost. */
     @Test
-    void theAnswerToAReleaseThatPassesIsLost() throws Exception {
+    void releaseResponseIsLostWhileALocalWaiterIsQueued() throws Exception {
         for (int i = 0; i < 5; i++) {
             Hold hold = holds.sure(far, name, LEASE);
             Claim second = Holds.claim(name, LEASE);
             Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
-            way().loseReplyTo(request -> request.contains(hold.claim.owner()));
+            proxy().loseReplyTo(request -> request.contains(hold.claim.owner()));
             hold.until = Math.min(hold.until, System.nanoTime());
             releaseSoon(far, hold.claim);
             assertGrantedOrUnknown(wait, second);
@@ -451,14 +451,14 @@ class EtcdCarrierTest {
 
     /** The release has also created the next waiter's key, but the client does not know that. */
     @Test
-    void theAnswerToAReleaseThatEntersTheNextOneIsLost() throws Exception {
+    void responseToAReleaseThatGrantsTheNextWaiterIsLost() throws Exception {
         int unanswered = 0;
         for (int round = 0; unanswered < 5; round++) {
             assertThat(round).as("rounds to lose five responses").isLessThan(100);
             Hold hold = holds.sure(far, name, LEASE);
             Claim next = Holds.claim(name, LEASE);
             AtomicReference<Attempt> passed = new AtomicReference<>();
-            BooleanSupplier lost = way().loseReplyTo(request -> request.contains(next.owner()));
+            BooleanSupplier lost = proxy().loseReplyTo(request -> request.contains(next.owner()));
             hold.until = Math.min(hold.until, System.nanoTime());
             AtomicBoolean released = new AtomicBoolean();
             Throwable thrown = thrownInTime(() -> released.set(far.release(hold.claim, next, passed::set)));
@@ -485,21 +485,21 @@ class EtcdCarrierTest {
      * A delayed copy of the release arrives after both claims were released. It must not create the next waiter's key.
      */
     @Test
-    void aReleaseThatArrivesLateEntersNobody() throws Exception {
-        try (Late late = new Late(server.port());
-                LockBackend slow = Ways.connect("etcd://127.0.0.1:" + late.port(), CALL_TIMEOUT, Map.of())) {
+    void lateReleaseCreatesNoKey() throws Exception {
+        try (DelayingProxy late = new DelayingProxy(server.port());
+                LockBackend slow = ClientProxies.connect("etcd://127.0.0.1:" + late.port(), CALL_TIMEOUT, Map.of())) {
             Hold first = holds.sure(slow, name + "-else", LEASE);
             Hold second = holds.sure(slow, name, LEASE);
             // This leaves a shared lease with room for the next waiter.
             assertThat(holds.release(slow, first)).isTrue();
-            late.keepBack();
+            late.holdBack();
             Claim next = Holds.claim(name, LEASE);
             AtomicReference<Attempt> passed = new AtomicReference<>();
             second.until = Math.min(second.until, System.nanoTime());
             assertThat(slow.release(second.claim, next, passed::set))
                     .as("resent over a new connection")
                     .isTrue();
-            late.breakToClients();
+            late.disconnectClients();
             releaseSoon(slow, second.claim);
             releaseSoon(slow, next);
             assertThat(keys()).isZero();
@@ -518,24 +518,24 @@ class EtcdCarrierTest {
      */
     @Test
     @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST")
-    void aCrowdOnOneNameWhileConnectionsBreak() throws Exception {
+    void manyClientsShareOneLockWhileConnectionsBreak() throws Exception {
         Duration lease = Duration.ofSeconds(2);
-        List<Ways> all = new ArrayList<>();
+        List<ClientProxies> all = new ArrayList<>();
         List<LockBackend> clients = new ArrayList<>();
         try {
             for (int i = 0; i < 5; i++) {
-                Ways own = new Ways(List.of(server));
+                ClientProxies own = new ClientProxies(List.of(server));
                 all.add(own);
                 clients.add(own.connect(CALL_TIMEOUT));
             }
             try (Load load = new Load(holds, clients, List.of(name), lease, CALL_TIMEOUT)) {
                 for (int round = 0; round < (THOROUGH ? 60 : 12); round++) {
-                    Ways way = all.get(round % all.size());
+                    ClientProxies proxy = all.get(round % all.size());
                     if (round % 3 == 0) {
-                        way.to(0).replies(TcpProxy.Mode.HOLD);
+                        proxy.to(0).replies(TcpProxy.Mode.HOLD);
                         TimeUnit.MILLISECONDS.sleep(300);
                     }
-                    way.mend();
+                    proxy.mend();
                     TimeUnit.MILLISECONDS.sleep(RANDOM.nextInt(200));
                 }
                 // Ten threads with short patience need about 15 s for three grants per client, even without faults.
@@ -543,13 +543,13 @@ class EtcdCarrierTest {
             }
             await().atMost(Duration.ofSeconds(15)).until(() -> keys() == 0);
         } finally {
-            all.forEach(Ways::close);
+            all.forEach(ClientProxies::close);
         }
     }
 
     /** An interrupt races with the grant. The waiter either gets the lock or leaves no key. */
     @Test
-    void aWaiterIsInterruptedWhenItsTurnComes() throws Exception {
+    void interruptRacesWithTheGrant() throws Exception {
         int granted = 0;
         for (int i = 0; i < 200; i++) {
             Hold held = holds.sure(near, name, LEASE);
@@ -582,22 +582,22 @@ class EtcdCarrierTest {
 
     /** The lock becomes free, and the response to the waiter's next request is lost. */
     @Test
-    void theAnswerToAConfirmationIsLost() throws Exception {
+    void confirmationResponseIsLost() throws Exception {
         Hold hold = holds.sure(near, name, LEASE);
         Claim second = Holds.claim(name, LEASE);
         Future<Attempt> wait = waiting(far, second, Duration.ofSeconds(20));
-        way().loseReplyTo(request -> true);
+        proxy().loseReplyTo(request -> true);
         assertThat(holds.release(near, hold)).isTrue();
         assertGrantedOrUnknown(wait, second);
     }
 
     /** Each round loses the response to a different one of the client's requests. */
     @Test
-    void anyAnswerIsLost() throws Exception {
+    void anyResponseCanBeLost() throws Exception {
         for (int skip = 0; skip < 8; skip++) {
             int after = skip;
             AtomicInteger seen = new AtomicInteger();
-            way().loseReplyTo(request -> seen.getAndIncrement() == after);
+            proxy().loseReplyTo(request -> seen.getAndIncrement() == after);
             Hold hold = holds.sure(far, name, LEASE);
             await().atMost(Duration.ofSeconds(20)).ignoreExceptions().until(() -> holds.renew(far, hold));
             assertThat(near.acquire(Holds.claim(name, LEASE), Duration.ZERO).grant())
@@ -613,13 +613,13 @@ class EtcdCarrierTest {
 
     /** The acquire reaches the server after its caller has given up and tried to release it. */
     @Test
-    void anAcquireThatArrivesAfterItsOwnerGaveUp() throws Exception {
+    void acquireArrivesAfterItsCallerGaveUp() throws Exception {
         for (int i = 0; i < (THOROUGH ? 3 : 1); i++) {
-            way().requests(TcpProxy.Mode.HOLD);
+            proxy().requests(TcpProxy.Mode.HOLD);
             Claim claim = Holds.claim(name, LEASE);
             unanswered(() -> far.acquire(claim, Duration.ZERO));
             unanswered(() -> far.release(claim));
-            way().requests(TcpProxy.Mode.PASS);
+            proxy().requests(TcpProxy.Mode.PASS);
             // Retry the release until it is acknowledged, as the engine does.
             releaseSoon(far, claim);
             assertThat(far.release(claim)).isFalse();
@@ -634,18 +634,18 @@ class EtcdCarrierTest {
 
     /** The first copy of the acquire reaches the server after its connection has broken and the claim was released. */
     @Test
-    void anAcquireThatArrivesAloneAfterItsConnectionIsGone() throws Exception {
-        try (Late late = new Late(server.port());
-                LockBackend slow = Ways.connect("etcd://127.0.0.1:" + late.port(), CALL_TIMEOUT, Map.of())) {
+    void acquireArrivesAfterItsConnectionClosed() throws Exception {
+        try (DelayingProxy late = new DelayingProxy(server.port());
+                LockBackend slow = ClientProxies.connect("etcd://127.0.0.1:" + late.port(), CALL_TIMEOUT, Map.of())) {
             Hold first = holds.sure(slow, name, LEASE);
             assertThat(holds.release(slow, first)).isTrue();
-            late.keepBack();
+            late.holdBack();
             Claim claim = Holds.claim(name, LEASE);
             assertThat(slow.acquire(claim, Duration.ZERO).grant())
                     .as("resent over a new connection")
                     .isPresent();
             // The release uses another connection, and overtakes the delayed acquire.
-            late.breakToClients();
+            late.disconnectClients();
             await().atMost(Duration.ofSeconds(20)).ignoreExceptions().until(() -> {
                 boolean unused = slow.release(claim);
                 return true;
@@ -669,7 +669,7 @@ class EtcdCarrierTest {
         await().atMost(Duration.ofSeconds(30)).until(() -> server.metric("etcd_debugging_mvcc_watcher_total") == 0);
         int leases = server.leases();
         for (int round = 0; round < (THOROUGH ? 3 : 1); round++) {
-            LockBackend client = Ways.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
+            LockBackend client = ClientProxies.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
             List<Hold> all = new ArrayList<>();
             for (int i = 0; i < 20; i++) {
                 all.add(holds.sure(client, name + "-" + i, Duration.ofSeconds(2)));
@@ -726,23 +726,23 @@ class EtcdCarrierTest {
 
     /** The client pauses between connection attempts to a server that closes every connection. */
     @Test
-    void nobodyIsThereAndItIsAskedWithPauses() throws Exception {
+    void connectionAttemptsBackOff() throws Exception {
         Hold hold = holds.sure(far, name, LEASE);
         AtomicInteger connections = new AtomicInteger();
-        try (ServerSocket nobody = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
-            Thread door = new Thread(() -> {
-                while (!nobody.isClosed()) {
+        try (ServerSocket closingServer = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+            Thread acceptor = new Thread(() -> {
+                while (!closingServer.isClosed()) {
                     try {
-                        nobody.accept().close();
+                        closingServer.accept().close();
                         connections.incrementAndGet();
                     } catch (IOException e) {
                         // The server socket was closed.
                     }
                 }
             });
-            door.start();
-            int port = nobody.getLocalPort();
-            LockStoreException e = unanswered(() -> Ways.connect("etcd://127.0.0.1:" + port, CALL_TIMEOUT, Map.of())
+            acceptor.start();
+            int port = closingServer.getLocalPort();
+            LockStoreException e = unanswered(() -> ClientProxies.connect("etcd://127.0.0.1:" + port, CALL_TIMEOUT, Map.of())
                     .close());
             assertThat(e.getMessage()).contains("127.0.0.1:" + port);
             assertThat(connections.get()).as("connections in a call").isBetween(1, 50);

@@ -14,14 +14,14 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /** One client's proxies, one per server, so that this client alone can be cut off from any server. Thread-safe. */
-final class Ways implements AutoCloseable {
-    private final List<TcpProxy> ways = new ArrayList<>();
+final class ClientProxies implements AutoCloseable {
+    private final List<TcpProxy> proxies = new ArrayList<>();
     private final List<LockBackend> clients = new ArrayList<>();
 
-    Ways(List<EtcdServer> servers) {
+    ClientProxies(List<EtcdServer> servers) {
         try {
             for (EtcdServer server : servers) {
-                ways.add(new TcpProxy(server.port()));
+                proxies.add(new TcpProxy(server.port()));
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -29,11 +29,11 @@ final class Ways implements AutoCloseable {
     }
 
     TcpProxy to(int server) {
-        return ways.get(server);
+        return proxies.get(server);
     }
 
     String uri() {
-        return ways.stream().map(way -> "127.0.0.1:" + way.port()).collect(Collectors.joining(",", "etcd://", ""));
+        return proxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).collect(Collectors.joining(",", "etcd://", ""));
     }
 
     /** Opens a new client through the proxies. {@link #close} closes it. */
@@ -76,7 +76,7 @@ final class Ways implements AutoCloseable {
     }
 
     void mend() {
-        for (int i = 0; i < ways.size(); i++) {
+        for (int i = 0; i < proxies.size(); i++) {
             mend(i);
         }
     }
@@ -84,6 +84,6 @@ final class Ways implements AutoCloseable {
     @Override
     public void close() {
         clients.forEach(LockBackend::close);
-        ways.forEach(TcpProxy::close);
+        proxies.forEach(TcpProxy::close);
     }
 }
