@@ -23,7 +23,7 @@
       <groupId>org.apache.zookeeper</groupId>
       <artifactId>zookeeper</artifactId>
     </dependency>
-    <!-- ZooKeeperLocks accepts the application's CuratorFramework. -->
+    <!-- Needed only for ZooKeeperLocks, by applications that already use Curator. -->
     <dependency>
       <groupId>org.apache.curator</groupId>
       <artifactId>curator-framework</artifactId>
@@ -33,7 +33,7 @@
       <groupId>io.netty</groupId>
       <artifactId>netty-handler</artifactId>
     </dependency>
-    <!-- ZooKeeper loads these classes to detect epoll. Without the native library it uses NIO. -->
+    <!-- ZooKeeper uses these classes to check for epoll. The native library is not needed. -->
     <dependency>
       <groupId>io.netty</groupId>
       <artifactId>netty-transport-classes-epoll</artifactId>
@@ -55,7 +55,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The ZooKeeper test servers, which other modules use too. -->
+            <!-- The ZooKeeper server fixtures, which other modules' tests also use. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>
@@ -92,7 +92,7 @@
           <artifactId>lock-tck</artifactId>
           <scope>test</scope>
         </dependency>
-        <!-- The ZooKeeper server needs these, and its POM does not bring them. -->
+        <!-- A ZooKeeper server needs these at run time, but its POM does not supply them. -->
         <dependency>
           <groupId>io.dropwizard.metrics</groupId>
           <artifactId>metrics-core</artifactId>

@@ -76,7 +76,7 @@ final class Acquisition {
             throw e;
         } finally {
             if (withdraw) {
-                release.withdraw(state); // Interrupted. The caller releases as well.
+                release.withdraw(state); // The acquire was interrupted. The caller also releases the claim.
             }
         }
     }

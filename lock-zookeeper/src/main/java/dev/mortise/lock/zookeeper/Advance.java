@@ -17,7 +17,7 @@ import org.apache.zookeeper.data.Stat;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One compare-and-set of a mark: a read behind a sync, then a write that is conditional on the version that was read.
+ * One compare-and-set of a mark: a sync and a read, then a write that is conditional on the version that was read.
  * After a conflict or a lost response it reads again, and recognizes its own write by the owner.
  */
 final class Advance {
@@ -69,8 +69,8 @@ final class Advance {
         }
     }
 
-    /** Null if it has to be repeated. */
-    @SuppressWarnings("NullableOptional") // Empty is one of the SPI's answers.
+    /** Reads the mark and tries to write it. Returns null if the attempt must be repeated. */
+    @SuppressWarnings("NullableOptional") // Empty is a valid result in the SPI.
     private @Nullable OptionalLong attempt(Session session, Deadline limit) throws StoreFailure, InterruptedException {
         CompletableFuture<Reply> sync = session.sync(path);
         Reply read = sessions.answer(session, session.read(path), limit);

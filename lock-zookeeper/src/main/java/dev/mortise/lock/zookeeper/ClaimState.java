@@ -33,13 +33,13 @@ final class ClaimState {
     /** Whether an acquire is in progress. */
     private boolean busy = true;
 
-    /** Waits for its turn, with a node that keeps its place. */
+    /** Whether the claim has a node and is waiting for the nodes ahead. */
     private boolean waiting;
 
-    /** Null as long as it does not wait. */
+    /** What the claim is waiting for; null while it is not waiting. */
     private @Nullable Turn turn;
 
-    /** The last removal by this client of a claim that this one may have waited for. */
+    /** This client's last delete of a node that this claim may have been waiting for. */
     private @Nullable Passed passed;
 
     /**
@@ -57,7 +57,7 @@ final class ClaimState {
 
     private boolean removing;
 
-    /** It was there, and this client has removed it. */
+    /** Whether the node existed and this client deleted it. */
     private boolean removed;
 
     /** Whether a delete got no response. */
@@ -86,7 +86,7 @@ final class ClaimState {
         return prefix;
     }
 
-    /** The size of the node's path in the servers' log: with ten digits, and four bytes for the length. */
+    /** The size of the node's path in the servers' log, including ten sequence digits and a four-byte length. */
     int pathBytes() {
         return prefix.getBytes(StandardCharsets.UTF_8).length + 14;
     }
@@ -138,7 +138,7 @@ final class ClaimState {
         busy = true;
     }
 
-    /** After a failed acquire, whatever it left in the store is removed at {@code removeAt}. */
+    /** Ends an acquire. If it failed, any node that it left is deleted at {@code removeAt}. */
     synchronized void endAcquire(boolean answered, long removeAt) {
         busy = false;
         waiting = false;
@@ -161,7 +161,7 @@ final class ClaimState {
         }
     }
 
-    /** The node is gone; prepares for a new one. */
+    /** Forgets the node, which is gone, so that a new one can be created. */
     synchronized void reset() {
         leaveSession();
         path = null;
@@ -245,7 +245,7 @@ final class ClaimState {
         over |= hasEnd && Nanos.reached(now, end);
     }
 
-    /** Returns whether the claim was a live grant until now. */
+    /** Ends the claim. Returns whether it was granted and had not ended yet. */
     synchronized boolean markOver() {
         boolean live = granted && !over;
         over = true;

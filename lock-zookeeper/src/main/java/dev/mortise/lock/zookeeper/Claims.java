@@ -50,7 +50,7 @@ final class Claims {
         return state;
     }
 
-    /** A node that a failed acquire leaves behind is deleted within one lease. */
+    /** Ends an acquire. A node that a failed acquire leaves behind is deleted within one lease. */
     void endAcquire(ClaimState state, long lease, boolean fine) {
         asking.remove(state.container(), state);
         synchronized (state) {

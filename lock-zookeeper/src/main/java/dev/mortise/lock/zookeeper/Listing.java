@@ -36,7 +36,9 @@ final class Listing {
         this.session = session;
     }
 
-    /** @param main the backend's sessions, only to notice that it is closed */
+    /**
+     * Lists the holders. {@code main} is the backend's own sessions, used only to detect that the backend is closed.
+     */
     static Map<String, Holder> holders(
             Settings settings, Connector connector, Sessions main, String prefix, int limit) {
         Sessions own = settings.newSessions(connector);
@@ -59,7 +61,7 @@ final class Listing {
         }
     }
 
-    /** The holder that a claim's node stands for. */
+    /** Describes the holder of a claim's node. */
     static Holder holder(String node, Stat stat, String data) {
         String owner = StoredLayout.owner(node);
         long lease = data.matches("\\d{1,12}") ? Long.parseLong(data) : 0;
@@ -121,7 +123,7 @@ final class Listing {
         return replies;
     }
 
-    /** A node may go at any time. */
+    /** Throws for any error except {@code NONODE}, because a node may be deleted at any time. */
     private static Reply checked(Reply reply, String path) throws StoreFailure {
         if (!reply.isFine() && !reply.is(Code.NONODE)) {
             throw Failures.answered(reply.code(), path);

@@ -9,18 +9,21 @@ import org.apache.zookeeper.WatchedEvent;
 import org.apache.zookeeper.Watcher;
 
 /**
- * Those before a claim in the queue, as far as its watches tell. Nobody comes before it later, so when all of them are gone it is
- * first.
+ * Tracks the nodes ahead of a claim through watches. No node can appear ahead later, so the claim is first when all of
+ * them are gone.
  *
- * <p>Where few are before it, each is watched, and the own node first of all. A server tells of removals in their order, and before
- * anything that it answers later: so when the last of them is told of, and the own node's is not, the own node was the first at that
- * moment, and need not be looked for. Where a connection broke in between, the order is lost, and the queue is read. For any thread.
+ * <p>If few nodes are ahead, the claim's own node is watched first, and then each of them. A server reports deletes in
+ * order, and before any later response. If the last node ahead is reported deleted and the claim's own node is not,
+ * that node was first at that moment, and the queue need not be read. A broken connection loses this order, and the
+ * queue must then be read. Thread-safe.
  */
 final class Predecessors implements Watcher {
-    /** So many are watched, each by itself. Of more the last one is, so that a release does not wake them all. */
+    /**
+     * Up to this many nodes ahead are all watched. With more, only the nearest is, so that a release wakes few waiters.
+     */
     static final int FEW = 3;
 
-    /** Done when it is to be looked who is before the own node now, or {@link #isSure} knows. */
+    /** Completes when the watched nodes or the claim's own node are gone. The waiter then checks {@link #isSure}. */
     final CompletableFuture<Void> come = new CompletableFuture<>();
 
     private final String own;
@@ -29,11 +32,11 @@ final class Predecessors implements Watcher {
     private boolean doubt;
 
     /**
-     * Before any watch.
+     * Creates the tracker without setting any watch.
      *
-     * @param own the path of the own node
-     * @param paths of those before it that are watched
-     * @param all whether nobody else is before it
+     * @param own the path of the claim's own node
+     * @param paths the paths of the nodes ahead to watch
+     * @param all whether these are all the nodes ahead
      */
     Predecessors(String own, List<String> paths, boolean all) {
         this.own = own;
@@ -42,7 +45,7 @@ final class Predecessors implements Watcher {
         doubt = !all;
     }
 
-    /** What is watched, in this order. */
+    /** Returns the paths to watch, in the order in which the watches must be set. */
     List<String> watched() {
         if (doubt) {
             return paths;
@@ -56,7 +59,8 @@ final class Predecessors implements Watcher {
     @Override
     public void process(WatchedEvent event) {
         if (event.getType() == Event.EventType.None) {
-            // Broken connections are nobody's end: the library watches on over the next one.
+            // A change of the connection deletes no node, and the client restores the watches, but the order of events
+            // is no longer certain.
             doubt();
         } else {
             gone(event.getPath());
@@ -87,12 +91,12 @@ final class Predecessors implements Watcher {
         gone(path);
     }
 
-    /** Those that nobody told of yet. */
+    /** Returns the watched nodes ahead that are not known to be deleted. */
     synchronized List<String> left() {
         return List.copyOf(left);
     }
 
-    /** Whether the own node is the first for certain. */
+    /** Whether the claim's node is certainly first. */
     synchronized boolean isSure() {
         return !doubt && left.isEmpty();
     }

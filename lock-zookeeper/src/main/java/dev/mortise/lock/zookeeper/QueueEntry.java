@@ -106,7 +106,7 @@ final class QueueEntry {
         return updateQueue(children);
     }
 
-    /** For a repeated acquire: whether the earlier node still exists. */
+    /** Whether the node from an earlier acquire by the same owner still exists. */
     boolean placeKept() throws StoreFailure, InterruptedException {
         Session session = state.session();
         if (session == null || session.state().isDead()) {

@@ -61,7 +61,7 @@ final class QueueWait {
         watchLimit = limit.left() > end.left() ? limit : end;
     }
 
-    /** A grant or a refusal; null if the place was lost. */
+    /** Returns a grant or a refusal, or null if the claim lost its position. */
     @Nullable
     Attempt run() throws StoreFailure, InterruptedException {
         while (true) {
@@ -89,7 +89,7 @@ final class QueueWait {
             if (end.isOver()) {
                 return refused();
             }
-            // A local release reports the queue directly.
+            // If the predecessor belongs to this client, its release lists the queue, so one watch is enough.
             boolean all =
                     ahead.size() <= Predecessors.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
             Predecessors watched = new Predecessors(
@@ -175,7 +175,7 @@ final class QueueWait {
                             TimeUnit.NANOSECONDS);
                     return true;
                 } catch (TimeoutException e) {
-                    // Go on.
+                    // The loop repeats its checks.
                 } catch (ExecutionException e) {
                     throw new IllegalStateException(e);
                 }
@@ -204,7 +204,7 @@ final class QueueWait {
     private boolean watch(Session session, Predecessors ahead) throws StoreFailure, InterruptedException {
         Map<String, CompletableFuture<Reply>> asked = new LinkedHashMap<>();
         for (String path : ahead.watched()) {
-            // Not exists(), which would go on watching for a node that never comes.
+            // exists() would leave a watch behind on a node that is already deleted.
             asked.put(path, session.watch(path, ahead));
         }
         for (Map.Entry<String, CompletableFuture<Reply>> each : asked.entrySet()) {

@@ -69,7 +69,7 @@ final class Release {
                     }
                     again(state, removal, limit);
                 } catch (InterruptedException e) {
-                    interrupted = true; // It ends within the call timeout all the same.
+                    interrupted = true; // Keep trying: the release still ends within the call timeout.
                 } catch (StoreFailure e) {
                     trouble = e;
                     break;
@@ -104,7 +104,7 @@ final class Release {
         }
     }
 
-    /** Tries until the limit. */
+    /** Retries the delete until the deadline. Returns whether the claim certainly has no node left. */
     boolean removed(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
         while (true) {
             Removal removal = tryToRemove(state, limit);

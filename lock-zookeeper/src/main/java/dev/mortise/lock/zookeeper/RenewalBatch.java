@@ -68,7 +68,7 @@ final class RenewalBatch {
             try {
                 batch.await(limit, live, ended);
             } catch (InterruptedException e) {
-                interrupted = true; // Those not judged are unknown.
+                interrupted = true; // The grants that have no result yet stay unknown.
             }
         }
         if (interrupted) {
@@ -161,7 +161,7 @@ final class RenewalBatch {
                 }
                 synchronized (state) {
                     if (there && state.isOver()) {
-                        continue; // It is being removed, and has not ended until it is.
+                        continue; // The claim is being removed, and does not count as ended until its node is deleted.
                     }
                     if (there) {
                         state.renewed(since, length);

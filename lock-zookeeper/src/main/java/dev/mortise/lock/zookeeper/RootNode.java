@@ -11,7 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 import org.apache.zookeeper.KeeperException.Code;
 
-/** The root of all locks, made when it is not there; its data says which layout is below it. */
+/** The root node of all locks, which is created if it is missing. Its data names the layout of the nodes below it. */
 final class RootNode {
     private final StoredLayout paths;
     private final String chroot;
@@ -22,10 +22,10 @@ final class RootNode {
     }
 
     /**
-     * Looks, and makes what is missing.
+     * Checks the root's format, and creates the root and the chroot if they are missing.
      *
-     * @return fine, or that the session has ended
-     * @throws StoreFailure if it is of another format, or the server refuses
+     * @return a successful reply, or one with the code {@code SESSIONEXPIRED}
+     * @throws StoreFailure if the root has another format, or a request fails or times out
      */
     Reply ensure(Session session, Deadline limit) throws StoreFailure, InterruptedException {
         byte[] format = StoredLayout.FORMAT.getBytes(StandardCharsets.US_ASCII);
@@ -68,7 +68,7 @@ final class RootNode {
             if (!isThere) {
                 there = answer(session.createRoot(part, new byte[0]), limit);
             }
-            // Who may not look at a node has learned that it is there.
+            // NOAUTH from exists() proves that the node exists.
             if (!there.isFine() && !there.is(Code.NODEEXISTS) && !(there.is(Code.NOAUTH) && isThere)) {
                 if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
                     return there;

@@ -9,17 +9,17 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a lock and a claim are called in ZooKeeper. A lock is a container below the root, a claim an ephemeral sequential node in
- * it: {@code /mortise/NAME/OWNER:0000000042}.
+ * The names of the nodes in ZooKeeper. A lock is a container below the root, and a claim is an ephemeral sequential
+ * node in that container: {@code /mortise/NAME/OWNER:0000000042}.
  */
 final class StoredLayout {
-    /** The node below which everything is, in the chroot. */
+    /** The parent of all locks and marks, relative to the chroot. */
     static final String ROOT = "/mortise";
 
     /** The version of the layout, in the data of the root. */
     static final String FORMAT = "mortise 1";
 
-    /** Digits of the number that the server has given out. After an overflow it is negative, and never used. */
+    /** The digits of a sequence number. After an overflow the number is negative, and is never used. */
     private static final int DIGITS = 10;
 
     private final String root;
@@ -36,7 +36,9 @@ final class StoredLayout {
         return root + "/" + encode(name);
     }
 
-    /** Persistent, with the data {@code VALUE OWNER}. No container's name starts with a dot. */
+    /**
+     * The path of a mark: a persistent node with the data {@code VALUE OWNER}. No container's name starts with a dot.
+     */
     String mark(String name) {
         return root + "/.mark:" + encode(name);
     }
@@ -46,21 +48,21 @@ final class StoredLayout {
         return NameEncoding.decode(node).filter(name -> encode(name).equals(node));
     }
 
-    /** What the server adds the number to. */
+    /** The start of a claim's node name, to which the server appends the sequence number. */
     static String node(String owner) {
         return encode(owner) + ":";
     }
 
     /**
-     * In printable ASCII, without collisions: slash, percent sign, control characters, space and every byte of UTF-8 beyond ASCII
-     * become {@code %XX}, and so does a dot at the beginning, because {@code .} and {@code ..} are no names of nodes.
+     * Encodes text in printable ASCII without collisions. Slash, percent sign, space, control characters and non-ASCII
+     * UTF-8 bytes become {@code %XX}. So does a leading dot, because {@code .} and {@code ..} are not valid node names.
      */
     static String encode(String text) {
         String encoded = NameEncoding.encode(text, "/");
         return encoded.startsWith(".") ? "%2E" + encoded.substring(1) : encoded;
     }
 
-    /** The owner as it is written in the name of a node; null if it is none of a claim. */
+    /** Returns the owner in a node's name, or null if the node is not a claim. */
     static @Nullable String owner(String node) {
         return number(node) < 0
                 ? null
@@ -70,7 +72,7 @@ final class StoredLayout {
                         .replace("%25", "%");
     }
 
-    /** The number in the name of a node, {@code OWNER:0000000042}; -1 if it is none of a claim. */
+    /** Returns the sequence number in a name such as {@code OWNER:0000000042}, or -1 if the node is not a claim. */
     static long number(String node) {
         int colon = node.length() - DIGITS - 1;
         if (colon < 1 || node.charAt(colon) != ':') {
@@ -91,7 +93,7 @@ final class StoredLayout {
         return path.substring(path.lastIndexOf('/') + 1);
     }
 
-    /** Those that come before this number, in their order. Nodes that are none of a claim do not count. */
+    /** Returns the claims with a smaller sequence number, in order. Other nodes are ignored. */
     static List<String> before(long number, Collection<String> nodes) {
         TreeMap<Long, String> found = new TreeMap<>();
         for (String node : nodes) {
@@ -103,7 +105,7 @@ final class StoredLayout {
         return new ArrayList<>(found.values());
     }
 
-    /** The first of all claims; null if there is none. */
+    /** Returns the claim with the smallest sequence number, or null if there is none. */
     static @Nullable String first(Collection<String> nodes) {
         String found = null;
         long least = Long.MAX_VALUE;

@@ -40,13 +40,13 @@ import org.apache.zookeeper.data.Stat;
  */
 final class ZooKeeperBackend implements LockBackend, ServerVersions {
 
-    /** What is asked for, if nothing else is. */
+    /** The shortest lease that is requested from the servers by default. */
     static final Duration SHORTEST_LEASE = Duration.ofSeconds(1);
 
-    /** Of a server with the default {@code tickTime}, 2 s, and the default {@code minSessionTimeout}, two ticks. */
+    /** The shortest session with the servers' defaults: {@code minSessionTimeout} is two ticks of 2 s. */
     static final Duration USUAL_SHORTEST = Duration.ofSeconds(4);
 
-    /** Numbers from here on are not used: after 2^31 the server gives the same one to all. */
+    /** Sequence numbers from here on are not used, because at 2^31 the server starts to repeat them. */
     static final long LAST_NUMBER = Integer.MAX_VALUE - 1_000_000L;
 
     private final Connector connector;
@@ -59,7 +59,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
     private final Release release;
     private final Keeper keeper;
 
-    /** What is promised with servers whose shortest session is this. */
+    /** Returns the guarantees for servers with this minimum session timeout. */
     static Guarantees guarantees(Duration shortestSession) {
         StoreEvent[] events = {
             StoreEvent.RELEASE_AND_EXPIRY,
@@ -74,8 +74,8 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 .exclusionSurvives(events)
                 .tokensSurvive(events)
                 .leases(shortestSession, Settings.LONGEST_LEASE, Duration.ofMillis(1))
-                // A session of twice the lease, which the leader ends up to a tick late; a tick is half of the
-                // shortest.
+                // A session lasts twice the lease, and the leader ends it up to one tick late. A tick is half of the
+                // shortest session.
                 .freedWithin(lease -> (lease.compareTo(shortestSession) < 0 ? shortestSession : lease)
                         .multipliedBy(5)
                         .dividedBy(2)
@@ -89,7 +89,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 .build();
     }
 
-    /** Connects, looks what sessions the servers give, and makes the root if it is not there. */
+    /** Connects, reads the servers' minimum session timeout, and creates the root node if it is missing. */
     static ZooKeeperBackend open(
             String store, Connector connector, String chroot, Duration shortestLease, BackendContext context) {
         return open(store, connector, chroot, shortestLease, context, LAST_NUMBER);
@@ -134,7 +134,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         return settings.store();
     }
 
-    /** For tests: what is held on to. */
+    /** Returns the numbers of claims and sessions that this backend keeps. For tests. */
     String contents() {
         return "claims " + claims.all().size() + ", sessions " + sessions.size();
     }

@@ -13,7 +13,7 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.imps.CuratorFrameworkState;
 
 /**
- * Locks in the ZooKeeper of the application's own Curator client.
+ * Creates lock backends from the settings of the application's own Curator client.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(ZooKeeperLocks.over(curator)).build();
@@ -23,16 +23,17 @@ import org.apache.curator.framework.imps.CuratorFrameworkState;
  * sessions of their own, because the session timeout must match the lease, and Curator silently replaces an expired
  * session. A changed server list applies from the next reconnection.
  *
- * <p>The client stays the caller's, and is not closed.
+ * <p>Closing the backend does not close the client.
  */
 public final class ZooKeeperLocks {
-    /** The longest that a client gives a call by itself. */
+    /** The largest call timeout that a {@code LockClient} chooses by default. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private ZooKeeperLocks() {}
 
     /**
-     * Locks for the default lease of 30 seconds or longer ones.
+     * Returns a backend with the client's own logins and a call timeout of three seconds, which suits the default lease
+     * of 30 seconds and longer ones.
      *
      * @see #over(CuratorFramework, List, BackendContext)
      */
@@ -41,14 +42,15 @@ public final class ZooKeeperLocks {
     }
 
     /**
-     * Locks over the client's servers. Connects at once.
+     * Returns a backend that uses the client's servers. Connects immediately.
      *
-     * @param client started; what it calls its namespace is the path below which the locks are
-     * @param logins empty for the client's own. Otherwise nodes belong to these logins, unless the client has an ACL
-     *     provider
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
-     * @throws IllegalArgumentException if the client was not started
-     * @throws LockStoreException if the store cannot be used; says what to do
+     * @param client a started client; the locks are stored below its namespace
+     * @param logins the logins to use, or an empty list for the client's own. If logins are given, only they have
+     *     access to new nodes, unless the client's ACL provider sets other permissions
+     * @param context the lock client's ticker and call timeout; the timeout should be at most a quarter of the shortest
+     *     lease
+     * @throws IllegalArgumentException if the client is not started, or is closed
+     * @throws LockStoreException if the store is not usable; the message suggests a remedy
      */
     public static LockBackend over(CuratorFramework client, List<AuthInfo> logins, BackendContext context) {
         Objects.requireNonNull(client, "client");

@@ -19,7 +19,10 @@ import org.apache.zookeeper.client.ZKClientConfig;
 import org.apache.zookeeper.common.PathUtils;
 import org.apache.zookeeper.data.ACL;
 
-/** Opens locks in ZooKeeper: {@code zookeeper://h1:2181,h2:2181,h3:2181/chroot}. Found by its scheme; not for users. */
+/**
+ * Opens the backend for {@code zookeeper://h1:2181,h2:2181,h3:2181/chroot}. It is found by its URI scheme; applications
+ * do not use it directly.
+ */
 public final class ZooKeeperProvider implements BackendProvider {
     private static final String SCHEME = "zookeeper";
     private static final int PORT = 2181;

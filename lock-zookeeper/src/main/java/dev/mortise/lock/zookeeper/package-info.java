@@ -1,4 +1,4 @@
-/** Locks in a ZooKeeper ensemble: for stakes that are high. */
+/** The ZooKeeper backend, which is suitable for locks with high stakes. */
 @NullMarked
 package dev.mortise.lock.zookeeper;
 

@@ -15,13 +15,13 @@ import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.data.Stat;
 
-/** How a test looks at a server, and meddles with what is in it: with nothing of the library under test. */
+/** Reads and changes a server's nodes and sessions with a plain ZooKeeper client, without the code under test. */
 final class Inspector {
     private static final int SESSION_MILLIS = 30_000;
 
     private Inspector() {}
 
-    /** A client that is connected. */
+    /** Returns a connected client. */
     static ZooKeeper open(String hosts) throws IOException, InterruptedException {
         CountDownLatch connected = new CountDownLatch(1);
         ZooKeeper inspector = new ZooKeeper(hosts, SESSION_MILLIS, event -> {
@@ -36,7 +36,7 @@ final class Inspector {
         return inspector;
     }
 
-    /** Every node but ZooKeeper's own. */
+    /** Returns the paths of all nodes except ZooKeeper's own. */
     static List<String> all(ZooKeeper inspector) throws KeeperException, InterruptedException {
         List<String> found = new ArrayList<>();
         Deque<String> todo = new ArrayDeque<>(List.of("/"));
@@ -46,7 +46,7 @@ final class Inspector {
             try {
                 children = inspector.getChildren(path, false);
             } catch (KeeperException.NoNodeException e) {
-                continue; // It has ended meanwhile.
+                continue; // The node was deleted after its parent was listed.
             }
             for (String child : children) {
                 String each = path.equals("/") ? "/" + child : path + "/" + child;
@@ -59,12 +59,12 @@ final class Inspector {
         return found;
     }
 
-    /** The nodes of this owner. */
+    /** Returns the paths of this claim's nodes. */
     static List<String> of(ZooKeeper inspector, Claim claim) throws KeeperException, InterruptedException {
         return find(inspector, Pattern.quote(claim.owner()) + "(?!\\d)");
     }
 
-    /** The nodes of all owners that the tests make. */
+    /** Returns the paths of the nodes of all test owners. */
     static List<String> ofAll(ZooKeeper inspector) throws KeeperException, InterruptedException {
         return find(inspector, "test~");
     }
@@ -77,7 +77,7 @@ final class Inspector {
                 .toList();
     }
 
-    /** The session that made that node; 0 if it is none of a session. */
+    /** Returns the session that owns the node, or 0 if the node is not ephemeral. */
     static long session(ZooKeeper inspector, String path) throws KeeperException, InterruptedException {
         Stat stat = inspector.exists(path, false);
         if (stat == null) {
@@ -87,14 +87,14 @@ final class Inspector {
     }
 
     /**
-     * Ends another's session, as its expiry does: ZooKeeper's servers make a session's password of nothing but its number
-     * ({@code ZooKeeperServer.generatePasswd}).
+     * Ends another client's session, with the same effect as an expiry. This works because servers derive a session's
+     * password from its id alone ({@code ZooKeeperServer.generatePasswd}).
      */
     static void expire(String hosts, long session) throws IOException, InterruptedException {
         take(hosts, session).close();
     }
 
-    /** Takes another's session over: its own connection is closed by the server. */
+    /** Takes over another client's session. The server closes that client's connection. */
     static ZooKeeper take(String hosts, long session) throws IOException, InterruptedException {
         byte[] password = new byte[16];
         new Random(session ^ 0xB3415C00L).nextBytes(password);

@@ -8,7 +8,7 @@ import org.apache.zookeeper.Watcher.Event.EventType;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.junit.jupiter.api.Test;
 
-/** When it is a claim's turn for certain, by what it was told. */
+/** Tests when the watch events prove that a claim is first. */
 class PredecessorsTest {
     private final Predecessors two = new Predecessors("/own", List.of("/a", "/b"), true);
 
@@ -22,12 +22,12 @@ class PredecessorsTest {
         removed(two, "/b");
         assertThat(two.come).isNotDone();
         assertThat(two.isSure()).isFalse();
-        two.gone("/a"); // It was not there when it was to be watched.
+        two.gone("/a"); // The node was already gone when its watch was set.
         assertThat(two.come).isDone();
         assertThat(two.isSure()).isTrue();
     }
 
-    /** Whoever is woken may look only when the others have gone, too. */
+    /** The woken waiter may check only after the nodes ahead are gone too, and must still have doubts. */
     @Test
     void notWithoutItsOwnNode() {
         removed(two, "/own");
@@ -37,7 +37,7 @@ class PredecessorsTest {
         assertThat(two.isSure()).isFalse();
     }
 
-    /** Events of a new connection are in any order. */
+    /** After a reconnection, events can arrive in any order. */
     @Test
     void notWithAnotherConnection() {
         two.process(new WatchedEvent(EventType.None, KeeperState.Disconnected, null));
@@ -56,7 +56,7 @@ class PredecessorsTest {
         assertThat(last.isSure()).isFalse();
     }
 
-    /** The event for the own node may have been lost too. */
+    /** The event for the claim's own node may have been lost too. */
     @Test
     void notAfterALostEvent() {
         two.missing("/a");

@@ -33,7 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** DIGEST-MD5 logins from the JAAS configuration. */
+/** Tests DIGEST-MD5 logins from the JAAS configuration. */
 @Slow("login configuration")
 class SaslTest {
     private static final String MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule";

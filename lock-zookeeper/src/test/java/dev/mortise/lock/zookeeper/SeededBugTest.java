@@ -21,21 +21,19 @@ import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
 import org.junit.jupiter.api.Test;
 
-/**
- * A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}.
- */
+/** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
 class SeededBugTest {
     /**
-     * Signs of life that are reads, which prove nothing: a server that is cut off answers them for as long as it takes it to
-     * notice. Clients are at servers that follow: at the leader the mistake does not show, and which one they come to is chance.
+     * The bug is to renew with reads, which a partitioned server keeps serving until it notices the partition. The
+     * clients connect only to followers, because the bug does not show at the leader.
      */
     @Test
     void renewalsByReads() throws Exception {
         Seeds.assertFound(() -> LockTck.broken(new Mistaken(), "6.2").keySet());
     }
 
-    /** The right store but for the mistake, with the one fault that lets it show. */
+    /** A store whose clients have the bug, with only the fault that exposes it. */
     private static final class Mistaken implements Store {
         private final ZooKeeperStore right = ZooKeeperStore.three("syncLimit=50");
         private final String followers = right.followers();
@@ -77,7 +75,7 @@ class SeededBugTest {
         }
     }
 
-    /** Where a node is to be written, it is read, and its caller does not know. */
+    /** A handle that silently replaces every {@code setData} with a read. */
     private static final class Reads extends ZooKeeper {
         Reads(String hosts, int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());

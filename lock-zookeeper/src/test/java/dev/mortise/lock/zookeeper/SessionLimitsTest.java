@@ -18,7 +18,7 @@ import java.util.Map;
 import org.apache.zookeeper.ZooKeeper;
 import org.junit.jupiter.api.Test;
 
-/** Sessions under the limits that servers set. */
+/** Tests sessions under the limits that servers set. */
 @RealTime
 class SessionLimitsTest {
     private static ZooKeeperBackend connect(String hosts) {
@@ -56,7 +56,10 @@ class SessionLimitsTest {
         }
     }
 
-    /** The cut follows the first resumption at once, so no renewal can tell the holder of the shorter session. */
+    /**
+     * The connection is cut right after the session resumes, so no renewal can report the shorter session to the
+     * holder.
+     */
     @Test
     void loweredSessionTimeoutCausesNoSecondHolder() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer("maxSessionTimeout=30000");

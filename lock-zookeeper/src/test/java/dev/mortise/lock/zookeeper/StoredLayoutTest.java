@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 class StoredLayoutTest {
     private static final StoredLayout PATHS = new StoredLayout("/app");
 
-    /** No name leads out of its place, and no two lead to the same. */
+    /** Every name maps to its own direct child of the root. */
     @Test
     void namesHavePlacesOfTheirOwn() {
         Map<String, String> places = new HashMap<>();
@@ -59,7 +59,7 @@ class StoredLayoutTest {
         }
     }
 
-    /** What the server writes after the last number, and what others put there, are no claims. */
+    /** Nodes with an overflowed sequence number, and foreign nodes, are not claims. */
     @Test
     void whatIsNoClaimDoesNotCount() {
         List<String> queue =

@@ -22,13 +22,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /**
- * A client with a network of its own to each server, that takes locks, renews and releases them without a pause, or is
- * asked to by a test. What it does is what the engine does with a backend, written down in {@link Holds}.
+ * A test client with its own proxy to each server. It acquires, renews and releases locks, either continuously or when
+ * a test calls it. It uses the backend as the engine does, and records its holds in {@link Holds}.
  */
 final class Taker implements AutoCloseable {
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
-    /** What a renewal can say of a lease. */
+    /** The result of renewing one lease. */
     enum Answer {
         LIVE,
         ENDED,
@@ -42,7 +42,7 @@ final class Taker implements AutoCloseable {
     private volatile Thread worker;
     private volatile boolean end;
     private volatile Throwable failure;
-    /** The call of the last acquire that was granted. */
+    /** The start time of the last acquire that was granted. */
     private volatile long granted = Long.MIN_VALUE;
 
     Taker(int number, Holds holds, List<Integer> ports, Map<String, String> options) {
@@ -65,18 +65,18 @@ final class Taker implements AutoCloseable {
                         BackendContext.of(System::nanoTime, callTimeout));
     }
 
-    /** Where its proxies are. */
+    /** Returns the addresses of this client's proxies. */
     String connectString() {
         return ways.stream().map(way -> "127.0.0.1:" + way.port()).collect(Collectors.joining(","));
     }
 
-    /** Nothing goes through any more, and nobody is told: what was sent is kept. */
+    /** Silently holds all traffic to and from this server until {@link #heal}. */
     void blackHole(int server) {
         ways.get(server).requests(TcpProxy.Mode.HOLD);
         ways.get(server).replies(TcpProxy.Mode.HOLD);
     }
 
-    /** Connections are reset, and no new ones are taken. */
+    /** Resets the connections to this server, and refuses new ones. */
     void refuse(int server) {
         ways.get(server).refuse(true);
         ways.get(server).cut();
@@ -86,7 +86,7 @@ final class Taker implements AutoCloseable {
         ways.forEach(TcpProxy::heal);
     }
 
-    /** Only this server is there for it. */
+    /** Refuses connections to all other servers. */
     void only(int server) {
         for (int i = 0; i < ways.size(); i++) {
             if (i != server) {
@@ -95,14 +95,13 @@ final class Taker implements AutoCloseable {
         }
     }
 
-    // -------------------------------------------------------------------------------------------------------- one by
-    // one
+    // Single calls
 
     Optional<Hold> take(String name, Duration lease, Duration patience) throws InterruptedException {
         return holds.take(backend, Holds.claim(name, lease), patience);
     }
 
-    /** What is free, or becomes so. */
+    /** Acquires the lock, and retries for up to a minute. */
     Hold sure(String name, Duration lease) throws InterruptedException {
         long limit = System.nanoTime() + Duration.ofSeconds(60).toNanos();
         LockStoreException silence = null;
@@ -121,7 +120,7 @@ final class Taker implements AutoCloseable {
         throw new AssertionError("not granted: " + name, silence);
     }
 
-    /** What nobody has. */
+    /** Acquires a lock that must be free. */
     Hold atOnce(String name, Duration lease) throws InterruptedException {
         return take(name, lease, Duration.ZERO).orElseThrow(() -> new AssertionError("not free: " + name));
     }
@@ -130,12 +129,12 @@ final class Taker implements AutoCloseable {
         return System.nanoTime() - hold.until < 0;
     }
 
-    /** Its holder does not count on it from now on. */
+    /** Records that the holder no longer relies on this hold. */
     static void stop(Hold hold) {
         hold.until = Math.min(hold.until, System.nanoTime());
     }
 
-    /** Written down; ended is, too, what was over anyhow. */
+    /** Renews and records the result. {@code ENDED} also covers a hold whose deadline had already passed. */
     Answer renew(Hold hold) {
         boolean live;
         try {
@@ -146,7 +145,7 @@ final class Taker implements AutoCloseable {
         return live ? Answer.LIVE : held(hold) ? Answer.UNKNOWN : Answer.ENDED;
     }
 
-    /** In one call; and not written down, as if nobody counted on it. */
+    /** Renews all holds in one call, without recording the results. */
     List<Answer> renew(List<Hold> all) {
         Renewal renewal;
         try {
@@ -165,7 +164,7 @@ final class Taker implements AutoCloseable {
         return grants.stream().anyMatch(grant -> grant.claim().equals(hold.claim) && grant.token() == hold.token);
     }
 
-    /** Whether it was still live. */
+    /** Releases the hold, and returns whether it was still live. */
     boolean release(Hold hold) throws InterruptedException {
         try {
             return holds.release(backend, hold);
@@ -175,7 +174,7 @@ final class Taker implements AutoCloseable {
         }
     }
 
-    /** True if the store acknowledged. */
+    /** Sends one release, and returns whether the store acknowledged it. */
     boolean undo(Claim claim) {
         try {
             boolean unused = backend.release(claim);
@@ -185,9 +184,9 @@ final class Taker implements AutoCloseable {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------ under load
+    // Continuous load
 
-    /** Begins to take these names in turn, and to hold them for less than a lease or for more. */
+    /** Starts a thread that acquires these names at random, and holds each for less or more than one lease. */
     Taker work(List<String> names, Duration lease) {
         worker = new Thread(
                 () -> {
@@ -217,20 +216,20 @@ final class Taker implements AutoCloseable {
             return;
         }
         if (hold.isEmpty()) {
-            undone(claim); // Held by another, or granted too late to be counted on.
+            undone(claim); // The lock was held by another client, or was granted too late to be relied on.
             return;
         }
         granted = asked;
         boolean longer = random.nextInt(3) == 0;
         long nanos = longer ? lease.toNanos() / 3 + random.nextLong(lease.toNanos()) : random.nextLong(50_000_000);
         keep(hold.get(), System.nanoTime() + nanos);
-        // Some are forgotten: what is not renewed ends by itself.
+        // Some holds are abandoned, and must expire by themselves.
         if (random.nextInt(8) != 0) {
             release(hold.get());
         }
     }
 
-    /** Until then, or until it is lost. */
+    /** Renews the hold until the given time, or until it is lost. */
     private void keep(Hold hold, long until) throws InterruptedException {
         long third = hold.claim.lease().toNanos() / 3;
         long next = hold.given + third;
@@ -246,7 +245,7 @@ final class Taker implements AutoCloseable {
         }
     }
 
-    /** As the engine does: again and again, until the store has acknowledged it. */
+    /** Retries the release until the store acknowledges it, as the engine does. */
     void undone(Claim claim) throws InterruptedException {
         long limit = System.nanoTime() + Duration.ofSeconds(60).toNanos();
         while (!undo(claim)) {
@@ -261,7 +260,7 @@ final class Taker implements AutoCloseable {
         return worker != null;
     }
 
-    /** Whether an acquire that was called after that moment was granted. */
+    /** Whether an acquire that started after this moment was granted. */
     boolean grantedSince(long moment) {
         if (failure != null) {
             throw new AssertionError("taker " + number + " failed", failure);

@@ -45,7 +45,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** What the backend asks of the server, and what becomes of sessions and nodes. */
+/** Tests the backend's requests, and the life cycle of its sessions and nodes. */
 class ZooKeeperBackendTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);
@@ -53,7 +53,7 @@ class ZooKeeperBackendTest {
 
     private static ZooKeeperStore store;
 
-    /** Where nothing writes but the test: containers stay. */
+    /** A server that never removes containers, so that only the test causes writes. */
     private static ZooKeeperStore quiet;
 
     private final List<ZooKeeperBackend> opened = new ArrayList<>();
@@ -106,7 +106,7 @@ class ZooKeeperBackendTest {
         return task;
     }
 
-    /** How many writes the server has taken: each has a number. */
+    /** Returns the server's zxid, which each write increments. */
     private static long writes() {
         return quiet.server
                 .ask("srvr")
@@ -129,12 +129,14 @@ class ZooKeeperBackendTest {
         }
     }
 
-    // --------------------------------------------------------------------------------------------------------- costs
+    // Request counts
 
-    /** One write each, and what is read for it comes in the same go: nothing more is asked when the answers are there. */
+    /**
+     * Acquire and release are one write each. The acquire pipelines its read, and sends nothing after the responses.
+     */
     @Test
     void anUncontendedAcquireIsOneWaitAndOneWrite() throws Exception {
-        // Its session is a write, too, and begins with its first answer.
+        // Open the administrator's session now, because creating a session is a write too.
         assertThat(quiet.administrator().exists("/", false)).isNotNull();
         ZooKeeperBackend backend = open(quiet);
         String name = name();
@@ -151,7 +153,7 @@ class ZooKeeperBackendTest {
                         .lines()
                         .anyMatch(line -> line.contains("lop=GETC") && !line.contains(administrator)));
         assertThat(acquire.isDone()).isFalse();
-        // All that it asks it has asked, before it has heard anything.
+        // The acquire has sent all its requests before receiving any response.
         quiet.network.requests(TcpProxy.Mode.HOLD);
         quiet.network.replies(TcpProxy.Mode.PASS);
         assertThat(acquire.get().grant()).isPresent();
@@ -161,7 +163,7 @@ class ZooKeeperBackendTest {
         assertThat(writes() - writes).as("writes of both").isEqualTo(2);
     }
 
-    /** A thousand leases: one session and its threads, and one write at each renewal. */
+    /** A thousand leases need one session and its threads, and one write per renewal. */
     @Test
     @Slow("request counts under load")
     void aThousandLeasesCostOneWriteATick() throws Exception {
@@ -171,7 +173,7 @@ class ZooKeeperBackendTest {
         int threads = Thread.activeCount();
         for (int i = 1; i < 1000; i++) {
             grants.add(granted(backend, claim("many-" + i, LEASE)));
-            // As its client does: a slow disk takes longer than a lease for a thousand writes.
+            // Renew as the engine would, because a thousand writes can outlast a lease on a slow disk.
             if (i % 100 == 0) {
                 assertThat(backend.renew(grants).ended()).isEmpty();
             }
@@ -191,10 +193,10 @@ class ZooKeeperBackendTest {
         assertThat(backend.contents()).startsWith("claims 0,");
     }
 
-    /** Each watches the one before it: when the lock is released the server hears from that one, and tells no other. */
+    /** Each waiter watches its predecessor, so a release wakes only the next one. */
     @Test
     void aReleaseWakesOneOfAThousandWaiters() throws Exception {
-        // A thousand at once: the machine may be slow, and none of them shall give up.
+        // The long call timeout keeps a thousand concurrent acquires from failing on a slow machine.
         ZooKeeperBackend backend = quiet.connect(LONGEST);
         opened.add(backend);
         String name = name();
@@ -216,7 +218,7 @@ class ZooKeeperBackendTest {
         long writes = writes();
         assertThat(backend.release(held.claim())).isTrue();
         await().atMost(LONGEST).until(() -> grants.get() == 1);
-        // The release. Whoever is woken only reads: that the session lives is known.
+        // The release is the only write. The woken waiter needs none, because its session is proved.
         assertThat(writes() - writes).isEqualTo(1);
         assertThat(queue(quiet, name)).hasSize(1000);
         assertThat(Integer.parseInt(quiet.server.metrics().get("watch_count"))).isGreaterThanOrEqualTo(998);
@@ -232,7 +234,7 @@ class ZooKeeperBackendTest {
         await().atMost(LONGEST).until(() -> queue(quiet, name).isEmpty());
     }
 
-    /** From one to the next of the same client: the removal says all, and whose turn it is writes nothing. */
+    /** In a hand-off within one client, the delete is the only write. */
     @Test
     void aHandOverWithinAClientIsOneWrite() throws Exception {
         ZooKeeperBackend backend = open(quiet);
@@ -290,9 +292,9 @@ class ZooKeeperBackendTest {
         assertThat(order).containsExactly(0, 1, 2, 3, 4, 5, 6, 7, 8, 9);
     }
 
-    // ------------------------------------------------------------------------------------------------------- sessions
+    // Sessions
 
-    /** Each of its leases, and none of another session. */
+    /** An expired session ends all its leases, and no lease of another session. */
     @Test
     void aSessionThatExpiresEndsItsLeases() throws Exception {
         ZooKeeperBackend backend = open();
@@ -311,7 +313,7 @@ class ZooKeeperBackendTest {
         assertThat(backend.release(next.claim())).isTrue();
     }
 
-    /** As the server itself would, from a client that has the session's number. */
+    /** Ends the grant's session, by taking it over with a second client and closing it. */
     private static void expireSessionOf(Grant grant) throws Exception {
         String container = new StoredLayout("").container(grant.name());
         String node = store.administrator().getChildren(container, false).get(0);
@@ -326,7 +328,7 @@ class ZooKeeperBackendTest {
         thief.close();
     }
 
-    /** The library is turned away by servers that know less than it has seen, for ever and without a word. */
+    /** Servers silently and permanently refuse a ZooKeeper client that has seen a larger zxid than they have. */
     @Test
     @RealTime
     void aReleaseIsAnsweredByAServerThatHasLostItsData() throws Exception {
@@ -365,7 +367,7 @@ class ZooKeeperBackendTest {
         }
     }
 
-    /** It keeps a session alive, and is granted a lease that it can live on when its turn comes. */
+    /** A waiter keeps its session alive, and gets a usable lease when the lock is released. */
     @Test
     @RealTime
     void aWaiterKeepsItsSessionAlive() throws Exception {
@@ -406,9 +408,9 @@ class ZooKeeperBackendTest {
                 .hasMessageContaining("lease");
     }
 
-    // ---------------------------------------------------------------------------------------- containers and numbers
+    // Containers and sequence numbers
 
-    /** They go when they are empty, under the feet of those who come and wait, and tokens go on. */
+    /** The server removes empty containers. Acquires and waits still work, and tokens keep growing. */
     @Test
     void containersThatGoDisturbNobody() throws Exception {
         ZooKeeperBackend backend = open();
@@ -438,7 +440,7 @@ class ZooKeeperBackendTest {
         assertThat(gone).isEqualTo(2);
     }
 
-    /** Near the last number nobody is granted anything until the container is gone and begins anew. */
+    /** Near the last sequence number, nothing is granted until the container is removed and the numbers restart. */
     @Test
     void numbersThatAreUsedUpBeginAnew() throws Exception {
         String a = name();
@@ -458,7 +460,7 @@ class ZooKeeperBackendTest {
                 last = grant.token();
                 assertThat(backend.release(claim)).isTrue();
             }
-            // Held by one of the old numbers: those that come wait, and get it when the container could go.
+            // While a claim with a usable number holds the lock, later claims wait until the container can be removed.
             Claim held = claim(b, LEASE);
             Grant first = granted(backend, held);
             for (int i = 0; i < 6; i++) {
@@ -475,9 +477,12 @@ class ZooKeeperBackendTest {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------------ the rest
+    // Releases, faults and paths
 
-    /** Its first try takes effect without an answer, its second fails for another reason, and its third finds nothing to do. */
+    /**
+     * The first delete takes effect without a response, the second fails for another reason, and the third finds no
+     * node.
+     */
     @Test
     void aReleaseThatIsSentThreeTimesIsThisCalls() throws Exception {
         AtomicInteger tries = new AtomicInteger();
@@ -489,12 +494,12 @@ class ZooKeeperBackendTest {
             Claim claim = claim(name(), LEASE);
             Grant unused = granted(backend, claim);
             assertThat(backend.release(claim)).isTrue();
-            // The keeper may have come to help.
+            // The keeper may have sent further deletes.
             assertThat(tries.get()).isGreaterThanOrEqualTo(3);
         }
     }
 
-    /** While a release is on its way, the keeper may come to remove the claim, too: whoever of the two did it, it was released. */
+    /** The keeper may delete the node while a release is in progress. The release must return true in either case. */
     @Test
     void releasesBesideTheKeeper() throws Exception {
         AtomicInteger tries = new AtomicInteger();
@@ -509,7 +514,7 @@ class ZooKeeperBackendTest {
         }
     }
 
-    /** What becomes of a request to remove a node. */
+    /** The fault that is injected into a delete. */
     private enum Trouble {
         NONE,
         NO_ANSWER,
@@ -559,7 +564,7 @@ class ZooKeeperBackendTest {
         }
     }
 
-    /** Calls end in time, whatever the server does; and what was asked of it meanwhile is undone when it goes on. */
+    /** Calls end in time while the server is frozen, and their requests are undone after it resumes. */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED")
     void callsEndInTimeWhenTheServerIsFrozen() throws Exception {
@@ -620,7 +625,7 @@ class ZooKeeperBackendTest {
         assertThat(wait.get().grant()).isPresent();
     }
 
-    /** A node that belongs to no session holds up whoever comes, for no longer than he will wait; and leaves nothing of him. */
+    /** A persistent node that looks like a claim blocks waiters until their patience ends, and they leave no nodes. */
     @Test
     void aStrangersNodeInTheQueue() throws Exception {
         ZooKeeperBackend backend = open();
@@ -664,7 +669,7 @@ class ZooKeeperBackendTest {
                 .hasMessageContaining("mortise 1");
     }
 
-    /** Paths of which nothing is there are made; locks of one are not those of another. */
+    /** A missing chroot is created, and its locks are separate from those of other paths. */
     @Test
     void aPathOfItsOwn() throws Exception {
         try (ZooKeeperBackend below =

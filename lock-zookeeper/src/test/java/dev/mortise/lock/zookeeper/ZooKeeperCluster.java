@@ -23,38 +23,34 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * An ensemble of servers that talk to each other through networks that fail as they are told: one for each pair and direction,
- * for the elections as for everything else. For any thread, but for starting and ending it.
+ * An ensemble whose members connect through fault-injecting proxies: one per pair and direction, for election and for
+ * quorum traffic. Thread-safe, except for starting and closing.
  *
- * <p>Members are numbered from 0. Two things would let them pass the networks by: a member tells the other its own address for
- * elections, to be called back there, which {@link Nameless} takes out; and a leader tells its own list of members, which they
- * ignore as long as {@code reconfigEnabled} is not set.
+ * <p>Members are numbered from 0. They could bypass the proxies in two ways. A member sends its own election address
+ * for the callback, which {@link Nameless} removes. A leader sends its own member list, which followers ignore unless
+ * {@code reconfigEnabled} is set.
  */
 public final class ZooKeeperCluster implements AutoCloseable {
     private static final Duration LONGEST = Duration.ofSeconds(60);
 
     private final List<ZooKeeperServer> servers = new ArrayList<>();
 
-    /** From one member to another, two each. */
+    /** The quorum and election proxies, indexed by the connecting member and then by the target. */
     private final List<List<List<TcpProxy>>> ways = new ArrayList<>();
 
     private final List<Nameless> doors = new ArrayList<>();
 
     /**
-     * Starts one, and returns when it has a leader and all have joined.
+     * Starts an ensemble, and returns when it has a leader and all members have joined.
      *
      * @param members 3 or 5
-     * @param settings as for {@link ZooKeeperServer}, of all
+     * @param settings the settings of every member; see {@link ZooKeeperServer}
      */
     public ZooKeeperCluster(int members, String... settings) {
         this(Collections.nCopies(members, Map.of()), settings);
     }
 
-    /**
-     * The same.
-     *
-     * @param environments of the members, one each
-     */
+    /** Starts an ensemble with one member for each map of environment variables. */
     ZooKeeperCluster(List<Map<String, String>> environments, String... settings) {
         int members = environments.size();
         List<Integer> quorum = ports(members);
@@ -109,7 +105,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         return members;
     }
 
-    /** All of them, none of which runs. */
+    /** Starts all members, which must be stopped, and waits until they serve clients. */
     void startAll() {
         servers.forEach(ZooKeeperServer::start);
         IntStream.range(0, servers.size()).forEach(this::awaitMember);
@@ -131,7 +127,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         return servers.size();
     }
 
-    /** Of the members, in their order, for clients. */
+    /** Returns the members' client ports, in order. */
     public List<Integer> ports() {
         return servers.stream().map(ZooKeeperServer::port).collect(Collectors.toList());
     }
@@ -141,14 +137,14 @@ public final class ZooKeeperCluster implements AutoCloseable {
     }
 
     /**
-     * The number of the leader; waits until there is one that has been followed lately. One that is cut off, or frozen, is none
-     * as soon as it, or this, has noticed.
+     * Waits for a leader with enough synchronized followers, and returns its number. A partitioned leader counts until
+     * it notices the partition, and a frozen one does not count.
      */
     public int leader() {
         return leaderBesides(-1);
     }
 
-    /** The same, if one is known not to lead any more; it is not asked. */
+    /** Waits for a leader other than the member {@code lost}, which is not queried. */
     int leaderBesides(int lost) {
         int[] leader = {-1};
         await().atMost(LONGEST).pollInterval(Duration.ofMillis(20)).until(() -> {
@@ -163,7 +159,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         return leader[0];
     }
 
-    /** An old leader that was frozen says that it leads, for a moment, and nobody follows it. */
+    /** Also counts the followers, because a resumed former leader briefly still reports that it leads. */
     private boolean leads(int number) {
         try {
             return servers.get(number).role().equals("leader")
@@ -174,7 +170,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         }
     }
 
-    /** Until this member serves clients, as a leader or a follower. */
+    /** Waits until this member serves clients, as a leader or a follower. */
     public void awaitMember(int number) {
         awaitMember(servers.get(number));
     }
@@ -189,7 +185,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         }
     }
 
-    /** From now on nothing comes from this member to its peers, or the other way; its clients reach it. Nobody is told. */
+    /** Silently drops all traffic between this member and its peers. Clients can still reach it. */
     public void cutFromPeers(int number) {
         each(number, way -> {
             way.requests(TcpProxy.Mode.DROP);
@@ -197,7 +193,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         });
     }
 
-    /** As a firewall that answers would cut it: connections break, and no new ones are taken. */
+    /** Resets this member's peer connections and refuses new ones, like a firewall that rejects packets. */
     public void disconnectFromPeers(int number) {
         each(number, way -> {
             way.refuse(true);
@@ -213,8 +209,8 @@ public final class ZooKeeperCluster implements AutoCloseable {
     }
 
     /**
-     * All members reach each other again. What was lost on the way stays lost, and so connections that have lost something are
-     * broken now: TCP would have sent it again, or broken as well.
+     * Reconnects all members. The existing connections are closed, because they may have lost bytes, which TCP would
+     * have resent or reported as a broken connection.
      */
     public void healPeers() {
         ways.forEach(from -> from.forEach(to -> to.forEach(way -> {
@@ -235,9 +231,9 @@ public final class ZooKeeperCluster implements AutoCloseable {
     }
 
     /**
-     * The door to a member's port for elections. A caller begins with its number and the address where it wants to be called
-     * back, past the networks; this lets through the number alone, as members of old versions sent it, and it is called back
-     * at the address that stands in the list.
+     * A proxy for a member's election port. A caller first sends its id and a callback address, which would bypass the
+     * other proxies. This proxy forwards only the id, as old versions sent it, so the member calls back at the address
+     * in its own configuration.
      */
     private static final class Nameless implements AutoCloseable {
         private final ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
@@ -264,7 +260,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
                     Socket caller = door.accept();
                     daemon(() -> connect(caller));
                 } catch (IOException e) {
-                    // Closed, or the caller is gone.
+                    // The proxy was closed, or the caller is gone.
                 }
             }
         }
@@ -284,7 +280,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
                 daemon(() -> pass(member, caller));
                 pass(caller, member);
             } catch (IOException e) {
-                // To both that is a connection that breaks.
+                // Both sides see a broken connection.
             }
         }
 
@@ -295,7 +291,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
                 OutputStream out = to.getOutputStream();
                 in.transferTo(out);
             } catch (IOException e) {
-                // As above.
+                // Both sides see a broken connection.
             }
         }
 

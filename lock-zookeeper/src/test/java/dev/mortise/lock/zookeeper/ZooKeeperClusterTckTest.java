@@ -3,7 +3,7 @@ package dev.mortise.lock.zookeeper;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Locks in an ensemble of three, with clients at all of them, keep all rules of {@code docs/spec.md}. */
+/** Checks the rules of {@code docs/spec.md} on three servers, with clients on all of them. The short run uses one. */
 class ZooKeeperClusterTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -21,28 +21,28 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Three servers, each a process, under clients that take, renew and release without a pause, while servers and networks
- * fail in every way. In every history: nobody holds beside another by the holders' own deadlines, tokens are unique and in
- * the order of holding, nothing is granted on a minority's side, and all clients are served again when it is over.
+ * Tests server and network faults on three server processes, while clients acquire, renew and release continuously. In
+ * every history, holds do not overlap by the holders' own deadlines, tokens are unique and in holding order, a minority
+ * grants nothing, and all clients are served again after the fault.
  */
 @RealTime
 class ZooKeeperFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    /** Longer than an election, also one that goes wrong first, and than {@link #BACK}. */
+    /** Outlasts an election, even one that fails at first, and {@link #BACK}. */
     private static final Duration LONG_LEASE = Duration.ofSeconds(25);
 
-    /** Everybody is served again so long after the heal at the latest: an election, and a new session for all. */
+    /** The time within which all clients are served again after a repair: an election, and new sessions. */
     private static final Duration BACK = Duration.ofSeconds(20);
 
     private static final int TICK = 100;
 
-    /** A server that hears nothing of its leader for so long leaves it: longer than the shortest sessions here. */
+    /** The ticks without contact after which a follower leaves its leader. This outlasts the shortest sessions here. */
     private static final int SYNC_LIMIT = 20;
 
     /**
-     * A member can win an election that the others have gone on from. It leads nobody then, and waits for so many ticks before it
-     * looks again: ZooKeeper's own doing, seen here in one of eight elections.
+     * A member can win an election that the others have already left. It then has no followers, and waits this many
+     * ticks before it starts a new election. This is ZooKeeper's own behaviour, in about one of eight elections here.
      */
     private static final int INIT_LIMIT = 30;
 
@@ -74,7 +74,10 @@ class ZooKeeperFaultTest {
         three.leader();
     }
 
-    /** At the end everybody is served, and nothing that was done breaks a rule or is left in the store. */
+    /**
+     * After each test, all clients must be served, the history must break no rule, and no claim may remain in the
+     * store.
+     */
     @AfterEach
     void heal() throws Exception {
         try {
@@ -105,7 +108,10 @@ class ZooKeeperFaultTest {
         awaitAllServed(System.nanoTime());
     }
 
-    /** All that work, but these. */
+    /**
+     * Waits until every working client, except {@code without}, was granted an acquire that started after
+     * {@code since}.
+     */
     private void awaitAllServed(long since, Taker... without) {
         List<Taker> all = new ArrayList<>(takers);
         all.removeIf(taker -> !taker.works());
@@ -115,7 +121,7 @@ class ZooKeeperFaultTest {
                 .until(() -> all.stream().allMatch(taker -> taker.grantedSince(since)));
     }
 
-    /** Claims that were given up are gone, by the acknowledged release or with their own end. */
+    /** Waits until all abandoned claims are gone, by an acknowledged release or by expiry. */
     private void nothingIsLeft() throws Exception {
         try (ZooKeeper inspector = Inspector.open(three.connectString())) {
             await().atMost(BACK).until(() -> Inspector.ofAll(inspector).isEmpty());
@@ -127,8 +133,8 @@ class ZooKeeperFaultTest {
     }
 
     /**
-     * As an upgrade does it: each in turn ends and is started again, which is a restart of all as well. A lease longer than an
-     * election is renewed all the time, and never lost.
+     * Restarts each server in sequence, as a rolling upgrade does. A lease that outlasts an election is renewed
+     * throughout, and is never lost.
      */
     @Test
     @Slow("rules 6.2 to 6.4 under LEADER_KILLED and MINORITY_KILLED")
@@ -157,7 +163,9 @@ class ZooKeeperFaultTest {
         assertThat(patient.release(lasting)).isTrue();
     }
 
-    /** Its clients still reach it: they get nothing and renew nothing there, and their locks go to others in time. */
+    /**
+     * Clients that reach only the partitioned leader get no grant or renewal, and their locks pass to other clients.
+     */
     @Test
     @Slow("rule 6.2 under LEADER_CUT_OFF")
     void theLeaderIsCutFromItsPeers() throws Exception {
@@ -182,7 +190,7 @@ class ZooKeeperFaultTest {
             Hold next = heir.sure("lonely", LEASE);
             assertThat(next.token).isGreaterThan(held.token);
             awaitAllServed(cut, lonelyWorker);
-            // For as long as a server can take to notice, and longer.
+            // Wait longer than a server can take to notice the partition.
             during(Duration.ofMillis((SYNC_LIMIT + 5) * TICK).minusNanos(System.nanoTime() - cut));
             assertThat(Taker.held(held)).isFalse();
             assertThat(lonelyWorker.grantedSince(cut))
@@ -201,7 +209,7 @@ class ZooKeeperFaultTest {
         lonelyWorker.heal();
     }
 
-    /** From the leader, and then from a majority: another server will do, and nobody notices. */
+    /** Clients that lose the leader, or a majority, continue on another server. */
     @Test
     @Slow("availability; rule 6.2 under NETWORK_GONE")
     void aClientIsCutFromSomeServers() throws Exception {
@@ -216,7 +224,7 @@ class ZooKeeperFaultTest {
         awaitAllServed(System.nanoTime());
     }
 
-    /** It holds nothing any more when the next one does, whatever it is told; and it is told that it lost it. */
+    /** The client's hold ends before the next holder's begins, and a later renewal reports the loss. */
     @Test
     @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutFromAll() throws Exception {
@@ -243,12 +251,12 @@ class ZooKeeperFaultTest {
         assertThat(cutOff.release(again)).isTrue();
     }
 
-    /** Renews one hold at a third of its lease, and in between when it had no answer, as the engine does. */
+    /** Renews one hold every third of its lease, and sooner after an unknown result, as the engine does. */
     private static final class Keeper {
         volatile boolean ended;
-        /** How long before the deadline that was told; zero or less if the lease had run out. */
+        /** How many nanoseconds before the deadline the end was reported; zero or less if the lease had run out. */
         volatile long early;
-        /** The call of the last renewal that came back live. */
+        /** The start time of the last successful renewal. */
         volatile long renewed = System.nanoTime();
 
         private final Thread thread;

@@ -23,9 +23,9 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** What can befall one ZooKeeper, or several that are one store, and the way to them. */
+/** Injects faults into one ZooKeeper server or an ensemble, and into the clients' connections. */
 class ZooKeeperFaults implements Faults {
-    /** Longer than it takes the leader to end the session of a lease that the kit renews through a fault. */
+    /** Longer than the leader takes to expire the session of a lease that the kit renews through a fault. */
     private static final Duration NOTICED = Duration.ofSeconds(3);
 
     private static final Pattern SESSION = Pattern.compile("\\bto=(\\d+)");
@@ -36,11 +36,11 @@ class ZooKeeperFaults implements Faults {
     private final List<ClockShim.Clock> clocks;
 
     /**
-     * Of these.
+     * Creates the faults for these servers.
      *
-     * @param cluster null for a server that is alone
-     * @param networks between clients and servers, in the servers' order
-     * @param clocks of the servers, in their order; empty if they cannot be stepped
+     * @param cluster null for a single server
+     * @param networks the proxies between clients and servers, in the servers' order
+     * @param clocks the servers' clocks, in the same order; empty if they cannot be stepped
      */
     ZooKeeperFaults(
             List<ZooKeeperServer> servers,
@@ -58,13 +58,15 @@ class ZooKeeperFaults implements Faults {
         networks.forEach(each -> each.delayReplies(by));
     }
 
-    /** Requests of the library name the container or the node; its signs of life do not. */
+    /**
+     * Loses the response to one of the backend's requests. They contain the root's path, and the client's pings do not.
+     */
     @Override
     public BooleanSupplier loseReply() {
         return TcpProxy.loseReplyTo(request -> request.contains(StoredLayout.ROOT), networks);
     }
 
-    /** At the door, as no server lets itself be stopped without its clock. */
+    /** Holds requests in the proxies, because stopping the server would also stop its expiry of sessions. */
     @Override
     public Optional<AutoCloseable> holdUp(String name) {
         networks.forEach(each -> each.requests(TcpProxy.Mode.HOLD));
@@ -109,7 +111,7 @@ class ZooKeeperFaults implements Faults {
         return all;
     }
 
-    /** The same faults, of which the kit is to cause this one. */
+    /** Returns a copy that offers only this fault to the kit. */
     Faults only(Fault fault) {
         return new ZooKeeperFaults(servers, cluster, networks, clocks) {
             @Override
@@ -152,11 +154,11 @@ class ZooKeeperFaults implements Faults {
                 yield this::start;
             }
             case DATA_OLD -> {
-                // What a server writes is not half written while it stands still.
+                // Freeze the servers, so that their files do not change during the copy.
                 servers.forEach(each -> each.signal("STOP"));
                 List<Path> old = servers.stream().map(ZooKeeperServer::copy).toList();
                 servers.forEach(each -> each.signal("CONT"));
-                // For what is granted after it.
+                // Leave time for grants that the copy does not contain.
                 TimeUnit.MILLISECONDS.sleep(300);
                 servers.forEach(ZooKeeperServer::kill);
                 for (int i = 0; i < servers.size(); i++) {
@@ -176,7 +178,7 @@ class ZooKeeperFaults implements Faults {
         };
     }
 
-    /** Of one member, and others go on. */
+    /** Starts a fault of one member, while the others keep running. */
     private AutoCloseable begin(Fault fault, ZooKeeperCluster all) throws InterruptedException {
         int leader = all.leader();
         boolean minority = fault.event() == StoreEvent.MINORITY_LOSS;
@@ -189,7 +191,7 @@ class ZooKeeperFaults implements Faults {
         }
         int unused = all.leaderBesides(lost);
         if (fault == Fault.MINORITY_CUT_OFF) {
-            // The leader ends the sessions of its clients, while it still serves them.
+            // Give the leader time to expire the sessions of this member's clients, which the member still serves.
             TimeUnit.NANOSECONDS.sleep(NOTICED.toNanos());
         }
         return () -> {
@@ -202,14 +204,16 @@ class ZooKeeperFaults implements Faults {
         };
     }
 
-    /** The one whose clients have the longest sessions that end soon: with which most is at stake. */
+    /**
+     * Picks the follower with the longest session that can expire during the fault, where a bug is most likely to show.
+     */
     private static int follower(ZooKeeperCluster all, int leader) {
         int one = (leader + 1) % all.size();
         int other = (leader + 2) % all.size();
         return longest(all.server(one)) >= longest(all.server(other)) ? one : other;
     }
 
-    /** Of the sessions that a server serves, and whose clients have leases of seconds. */
+    /** Returns the server's longest session timeout below {@link #NOTICED}, in milliseconds, or 0. */
     private static long longest(ZooKeeperServer server) {
         return SESSION.matcher(server.ask("cons"))
                 .results()
@@ -219,7 +223,7 @@ class ZooKeeperFaults implements Faults {
                 .orElse(0);
     }
 
-    /** All of them serve, with a leader. */
+    /** Waits until the ensemble has a leader and all members serve clients. */
     private void awaitService() {
         ZooKeeperCluster all = cluster;
         if (all != null) {

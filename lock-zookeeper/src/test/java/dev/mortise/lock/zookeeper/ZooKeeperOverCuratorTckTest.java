@@ -12,7 +12,7 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.retry.RetryOneTime;
 
-/** The kit on {@link ZooKeeperLocks#over}. */
+/** Runs the kit on {@link ZooKeeperLocks#over}. */
 @Slow("a second run of the whole kit on this store")
 class ZooKeeperOverCuratorTckTest extends StoreTck {
     @Override

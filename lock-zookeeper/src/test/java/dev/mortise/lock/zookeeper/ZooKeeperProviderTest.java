@@ -23,7 +23,7 @@ import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.data.ACL;
 import org.junit.jupiter.api.Test;
 
-/** How locks are opened: by URI, and over the application's own Curator client. */
+/** Tests opening a backend by URI, and over the application's own Curator client. */
 class ZooKeeperProviderTest {
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, Duration.ofSeconds(3));
 
@@ -31,7 +31,7 @@ class ZooKeeperProviderTest {
         return new ZooKeeperProvider().open(StoreUri.parse(uri, options), CONTEXT);
     }
 
-    /** Before any I/O: nobody is at these addresses. */
+    /** These addresses have no server, so the checks must run before any I/O. */
     @Test
     void whatMakesNoSenseIsRefused() {
         Map<String, String> none = Map.of();
@@ -70,7 +70,7 @@ class ZooKeeperProviderTest {
                 .hasMessageNotContaining("geheim");
     }
 
-    /** Both are for the same locks; with a login their nodes are that login's alone. */
+    /** A Curator backend and a URI backend share their locks. With a login, only that login has access to the nodes. */
     @Test
     void theApplicationsOwnClient() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer();

@@ -37,7 +37,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** When the queue is read and when not, request by request; and what happens where it must not be left out. */
+/**
+ * Tests the exact requests of an acquire: when it reads the queue, and when the watches make another read unnecessary.
+ */
 class ZooKeeperReadsTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final Duration LONGEST = Duration.ofSeconds(60);
@@ -52,7 +54,7 @@ class ZooKeeperReadsTest {
 
     @BeforeAll
     static void start() throws Exception {
-        // Nothing writes but the test: containers stay.
+        // The server never removes containers, so only the test causes writes.
         server = new ZooKeeperServer("-Dznode.container.checkIntervalMs=3600000");
         stranger = Inspector.open(server.connectString());
     }
@@ -68,7 +70,7 @@ class ZooKeeperReadsTest {
         clients.forEach(Client::close);
     }
 
-    /** One with a network of its own, whose requests are written down. */
+    /** A backend with its own proxy, whose requests are recorded. */
     private final class Client {
         final TcpProxy way;
         final List<String> requests = new ArrayList<>();
@@ -114,7 +116,7 @@ class ZooKeeperReadsTest {
             return backend.acquire(claim(), Duration.ZERO).grant().isEmpty();
         }
 
-        /** In the queue when this returns. */
+        /** Starts a waiter, and returns when its node is in the queue. */
         FutureTask<Grant> waits(Claim claim) throws Exception {
             int before = queue().size();
             FutureTask<Grant> wait =
@@ -123,7 +125,7 @@ class ZooKeeperReadsTest {
             return wait;
         }
 
-        /** What it has asked since the last look. */
+        /** Returns the requests since the last call. */
         List<String> asked() {
             synchronized (requests) {
                 List<String> all = List.copyOf(requests);
@@ -194,7 +196,7 @@ class ZooKeeperReadsTest {
 
         @Override
         public void getChildren(String path, boolean watch, AsyncCallback.ChildrenCallback callback, Object context) {
-            // In one go with the node, or when that was answered.
+            // "read" is pipelined with a create, and "look" is a later listing.
             tell(making.get() > 0 ? "read" : "look");
             super.getChildren(path, watch, callback, context);
         }
@@ -251,8 +253,7 @@ class ZooKeeperReadsTest {
         return task;
     }
 
-    // --------------------------------------------------------------------------------------------- nobody else is
-    // there
+    // Without waiters
 
     @Test
     void uncontendedAcquirePipelinesItsCreateAndItsRead() throws Exception {
@@ -268,7 +269,7 @@ class ZooKeeperReadsTest {
         }
     }
 
-    /** What was made by hand with a number ahead is in the way of those that come behind it. */
+    /** A manually created node with a higher sequence number blocks the claims whose numbers come after it. */
     @Test
     void aStrangersNodeAhead() throws Exception {
         Claim claim = a.take();
@@ -285,16 +286,15 @@ class ZooKeeperReadsTest {
             a.release(next);
             granted++;
         }
-        // Its own making took a number, too.
+        // Creating the foreign node used up a sequence number too.
         assertThat(granted).isEqualTo(4);
         stranger.delete(node, -1);
         a.release(a.take());
     }
 
-    // --------------------------------------------------------------------------------------------------- others are
-    // before
+    // With claims ahead
 
-    /** Those before it are watched, and it: when they have gone it asks nothing more. */
+    /** A waiter watches its own node and those ahead. When those are gone, it needs no further request. */
     @Test
     void whoseTurnComesDoesNotRead() throws Exception {
         Client b = new Client();
@@ -320,7 +320,7 @@ class ZooKeeperReadsTest {
         }
     }
 
-    /** Else a release would wake them all. */
+    /** If every waiter watched all nodes ahead, a release would wake them all. */
     @Test
     void whoIsBehindManyIsToldOfOne() throws Exception {
         Client b = new Client();
@@ -343,7 +343,7 @@ class ZooKeeperReadsTest {
         a.release(last);
     }
 
-    /** Whoever gives up in the middle lets nobody pass the holder. */
+    /** A waiter that gives up does not let the one behind it pass the holder. */
     @Test
     void whoGivesUpInTheMiddleIsNoTurn() throws Exception {
         Client b = new Client();
@@ -363,13 +363,13 @@ class ZooKeeperReadsTest {
         a.release(last);
     }
 
-    /** Its own node was removed by somebody else: those before it go, and it is not its turn. */
+    /** Another client deletes the waiter's node. The waiter must not get the lock when the nodes ahead are gone. */
     @Test
     void whoseNodeWasRemovedTakesAnotherPlace() throws Exception {
         removed(false);
     }
 
-    /** The same without a connection, over which the order of events would have been told. */
+    /** The waiter's node is deleted while it is disconnected, so it cannot rely on the order of events. */
     @RepeatedTest(5)
     void whoseNodeWasRemovedBehindItsBackTakesAnotherPlace() throws Exception {
         removed(true);
@@ -381,7 +381,7 @@ class ZooKeeperReadsTest {
         Claim held = b.take();
         Claim lost = claim();
         FutureTask<Grant> wait = a.waits(lost);
-        // To take its place, to see who is before it, and two watches.
+        // The four requests are the create, the listing and two watches.
         await().atMost(LONGEST).until(() -> a.count() == 4);
         Claim behind = claim();
         FutureTask<Grant> next = c.waits(behind);
@@ -405,7 +405,7 @@ class ZooKeeperReadsTest {
         a.release(lost);
     }
 
-    /** The holder goes while the waiter has no connection: it hears of it with the next one. */
+    /** The holder releases while the waiter is disconnected. The waiter finds out after it reconnects. */
     @RepeatedTest(5)
     void whoIsAwayWhenItsTurnComesIsNotForgotten() throws Exception {
         Client b = new Client();

@@ -46,20 +46,23 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Who may lock: passwords, and the fewest rights with which everything works. */
+/** Tests passwords, and the minimal permissions with which every operation works. */
 @Slow("login and permission configuration")
 class ZooKeeperRightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration LEASE = Duration.ofSeconds(30);
 
-    /** On the node of the path, which an administrator has made: as {@code docs/stores/zookeeper.md} lists them. */
+    /**
+     * The permissions needed on the chroot node that an administrator created, as {@code docs/stores/zookeeper.md}
+     * states.
+     */
     private static final int RIGHTS = Perms.CREATE;
 
     private static final String PATH = "/app";
 
     private static ZooKeeperServer server;
 
-    /** May do everything. */
+    /** A client with superuser access. */
     private static ZooKeeper inspector;
 
     @BeforeAll
@@ -68,7 +71,7 @@ class ZooKeeperRightsTest {
                 "-Dzookeeper.DigestAuthenticationProvider.superDigest=" + digest("super", "administrator"));
         inspector = Inspector.open(server.connectString());
         inspector.addAuthInfo("digest", bytes("super:administrator"));
-        // Nobody else makes anything here.
+        // Only the superuser may create top-level nodes.
         Stat unused =
                 inspector.setACL("/", new ArrayList<>(List.of(new ACL(Perms.READ, new Id("world", "anyone")))), -1);
     }
@@ -100,7 +103,7 @@ class ZooKeeperRightsTest {
         try {
             inspector.delete(path, -1);
         } catch (KeeperException.NoNodeException e) {
-            // It has ended.
+            // The node is already gone.
         }
     }
 
@@ -129,7 +132,9 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** ZooKeeper's client asks the list whether it has null, which one of List.of does not like. */
+    /**
+     * Returns a mutable list, because ZooKeeper's client calls {@code contains(null)}, which {@code List.of} rejects.
+     */
     private static List<ACL> only(int rights, String user, String password) throws Exception {
         return new ArrayList<>(List.of(new ACL(rights, new Id("digest", digest(user, password)))));
     }
@@ -154,7 +159,7 @@ class ZooKeeperRightsTest {
         return backend.acquire(claim(name), Duration.ZERO).grant().orElseThrow();
     }
 
-    /** All that a backend does, and all of it well. */
+    /** Runs the backend's operations, and asserts that each succeeds. */
     private static void everything(LockBackend backend) throws Exception {
         Grant held = acquire(backend, "a");
         Claim waiting = claim("a");
@@ -179,7 +184,7 @@ class ZooKeeperRightsTest {
         void run() throws Exception;
     }
 
-    /** No exception but one of the store, with no secret in anything that may be logged. */
+    /** Asserts that the call fails with a store exception, has no effect and reveals no secret. Returns its message. */
     private static AbstractStringAssert<?> refused(Call call, String... secrets) {
         LockStoreException e = catchThrowableOfType(LockStoreException.class, call::run);
         assertThat(e).isNotNull();
@@ -203,7 +208,7 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** Nothing on the path itself. */
+    /** The user needs no permission on the chroot node if the root already exists. */
     @Test
     void aRootThatAnAdministratorMadeSuffices() throws Exception {
         give(PATH, Perms.ADMIN, "somebody", "else");
@@ -217,7 +222,7 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** What it makes belongs to the user alone. */
+    /** Only the logged-in user has access to the nodes that the backend creates. */
     @Test
     void nodesAreTheirUsersOnly() throws Exception {
         try (LockBackend backend = least()) {
@@ -253,13 +258,13 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** Without the one right, or where somebody else has it: what may not be done, where, and where rights are listed. */
+    /** The error for a missing permission names the code, the node, and the page that lists the permissions. */
     @Test
     void aMissingRightIsNamed() throws Exception {
         give(PATH, Perms.ALL & ~RIGHTS & ~Perms.ADMIN, "least", "secret");
         refused(() -> least().close(), "secret")
                 .contains("NOAUTH", PATH + "/mortise", "docs/stores/zookeeper.md", "user and password");
-        // The path itself is not there, and nobody may make it.
+        // The chroot does not exist, and the user may not create it.
         refused(
                         () -> Taker.open(
                                         server.connectString() + "/other/deeper",
@@ -270,7 +275,7 @@ class ZooKeeperRightsTest {
                 .contains("NOAUTH", "/other", "docs/stores/zookeeper.md");
     }
 
-    /** Rights that go while it works: an error for each call, and nothing is granted that is not there. */
+    /** After a permission is revoked, calls that need it fail at once, and an existing hold continues. */
     @Test
     void rightsThatAreTakenAwayAreMissedAtOnce() throws Exception {
         try (LockBackend backend = least()) {
@@ -303,7 +308,7 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** ZooKeeper takes every password, and then the user is somebody else, who may do nothing. */
+    /** ZooKeeper accepts any password. A wrong one is a different identity, which has no permissions. */
     @Test
     void aWrongPasswordIsThatAndIsNotShown() throws Exception {
         try (LockBackend right = least()) {
@@ -352,7 +357,7 @@ class ZooKeeperRightsTest {
         }
     }
 
-    /** Servers that let nobody in without a password. */
+    /** The server refuses clients that do not log in. */
     @Test
     void aServerThatDemandsAPassword() throws Exception {
         try (ZooKeeperServer strict = new ZooKeeperServer("enforce.auth.enabled=true", "enforce.auth.schemes=digest")) {

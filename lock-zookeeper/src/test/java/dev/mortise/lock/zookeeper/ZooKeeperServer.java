@@ -18,11 +18,11 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A ZooKeeper server of the tests' own: a JVM with the jars of the tests' class path, on free ports of the loopback, with its
- * data in a temporary folder. It ends with this JVM at the latest. For any thread, but for starting and ending it.
+ * A ZooKeeper server for tests: a JVM with the tests' class path, on free loopback ports and with its data in a
+ * temporary folder. It ends with this JVM at the latest. Thread-safe, except for starting and stopping.
  */
 public final class ZooKeeperServer implements AutoCloseable {
-    /** Of this length in milliseconds, unless its settings say otherwise: sessions of 200 ms to 60 s. */
+    /** The default {@code tickTime} in milliseconds. Sessions can then last from 200 ms to 60 s. */
     public static final int TICK = 100;
 
     private final ServerProcess process = new ServerProcess();
@@ -33,22 +33,22 @@ public final class ZooKeeperServer implements AutoCloseable {
     private int port;
 
     /**
-     * Starts one that is alone.
+     * Starts a standalone server.
      *
-     * @param settings lines of its configuration over the defaults, {@code tickTime=200}, and system properties, {@code
-     *     -Dznode.container.checkIntervalMs=100}
+     * @param settings configuration lines such as {@code tickTime=200}, which override the defaults, and system
+     *     properties such as {@code -Dznode.container.checkIntervalMs=100}
      */
     public ZooKeeperServer(String... settings) {
         this(Map.of(), settings);
     }
 
-    /** The same, with this in its environment. */
+    /** Starts a standalone server with extra environment variables. */
     ZooKeeperServer(Map<String, String> environment, String... settings) {
         this(true, Ports.free(), List.of(settings), environment);
         start();
     }
 
-    /** A member of a cluster, not started. */
+    /** Creates a member of an ensemble without starting it. */
     static ZooKeeperServer member(int number, int port, List<String> settings, Map<String, String> environment) {
         ZooKeeperServer member = new ZooKeeperServer(false, port, settings, environment);
         try {
@@ -68,8 +68,8 @@ public final class ZooKeeperServer implements AutoCloseable {
     }
 
     /**
-     * Starts it, again with the data that is left and on the port that it had. One that is alone answers when this returns;
-     * a member of a cluster may not have joined yet.
+     * Starts the server, with its previous data and port if it ran before. A standalone server is ready when this
+     * returns; a member of an ensemble may not have joined yet.
      */
     public void start() {
         process.start(this::command, () -> !alone || !role().isEmpty());
@@ -86,7 +86,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
         Map<String, String> lines = new LinkedHashMap<>();
         lines.put("tickTime", String.valueOf(TICK));
-        // A member that has won an election alone waits so long for the others before it looks again.
+        // A member that won an election but has no followers waits this many ticks before it starts a new one.
         lines.put("initLimit", "25");
         lines.put("syncLimit", "20");
         lines.put("maxSessionTimeout", "60000");
@@ -121,9 +121,9 @@ public final class ZooKeeperServer implements AutoCloseable {
         command.add("-Dorg.slf4j.simpleLogger.defaultLogLevel=info");
         command.add("-Dorg.slf4j.simpleLogger.showDateTime=true");
         command.add("-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS");
-        // Not 64 MB for each piece of the log.
+        // The default preallocates 64 MB for each log file.
         command.add("-Dzookeeper.preAllocSize=128");
-        // Members that have lost one another ask again after at most this, not after a minute.
+        // Members that lost contact resend their votes within 400 ms, instead of up to a minute.
         command.add("-Dzookeeper.fastleader.maxNotificationInterval=400");
         command.add("-Dzookeeper.leaderConnectDelayDuringRetryMs=50");
         command.addAll(properties);
@@ -138,7 +138,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         return port;
     }
 
-    /** Where clients connect to. */
+    /** Returns the address that clients connect to. */
     public String connectString() {
         return "127.0.0.1:" + port;
     }
@@ -151,17 +151,19 @@ public final class ZooKeeperServer implements AutoCloseable {
         return folder.resolve("data");
     }
 
-    /** Where its data and its log are. */
+    /** The folder with the server's data and log. */
     public Path folder() {
         return folder;
     }
 
-    /** What it wrote to its log. */
+    /** Returns the contents of the server's log. */
     public String log() {
         return process.log();
     }
 
-    /** {@code standalone}, {@code leader}, {@code follower}; empty if it serves nobody now. */
+    /**
+     * Returns {@code standalone}, {@code leader} or {@code follower}, or an empty string if the server is not serving.
+     */
     public String role() {
         try {
             return ask("srvr")
@@ -176,9 +178,9 @@ public final class ZooKeeperServer implements AutoCloseable {
     }
 
     /**
-     * The answer to one of the words of four letters.
+     * Returns the response to a four-letter command.
      *
-     * @throws UncheckedIOException if it does not run, or does not answer within a second
+     * @throws UncheckedIOException if the server is down, or does not respond within a second
      */
     public String ask(String word) {
         try (Socket socket = new Socket()) {
@@ -191,7 +193,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         }
     }
 
-    /** What {@code mntr} tells, without the {@code zk_} before each name. */
+    /** Returns the output of {@code mntr}, without the {@code zk_} before each name. */
     public Map<String, String> metrics() {
         Map<String, String> all = new LinkedHashMap<>();
         ask("mntr").lines().forEach(line -> {
@@ -203,45 +205,45 @@ public final class ZooKeeperServer implements AutoCloseable {
         return all;
     }
 
-    /** Such as 3.9.5. */
+    /** Returns the server's version, such as 3.9.5. */
     public String version() {
         return metrics().getOrDefault("version", "").replaceAll("-.*", "");
     }
 
-    /** STOP or CONT. */
+    /** Sends a signal, such as STOP or CONT, to the process. */
     public void signal(String name) {
         process.signal(name);
     }
 
-    /** By SIGKILL: memory is lost, files stay. */
+    /** Kills the process with SIGKILL. Its files remain. */
     public void kill() {
         process.kill();
     }
 
-    /** By SIGTERM, as an operator does it. */
+    /** Stops the process with SIGTERM, as an operator would. */
     public void stop() {
         process.stop("TERM");
     }
 
-    /** A copy of its data, for {@link #restore}; as it is on the disk if it is stopped by a signal meanwhile. */
+    /** Copies the data for {@link #restore}. The copy is consistent if the server is frozen meanwhile. */
     Path copy() {
         Path copy = folder.resolve("copy" + System.nanoTime());
         copy(log(data()), copy);
         return copy;
     }
 
-    /** While it does not run: its data is what was copied. */
+    /** Replaces the data with a copy. The server must be stopped. */
     void restore(Path copy) {
         loseData();
         copy(copy, log(data()));
     }
 
-    /** While it does not run: all of its data is gone. */
+    /** Deletes all data. The server must be stopped. */
     void loseData() {
         ServerProcess.delete(log(data()));
     }
 
-    /** Transactions, snapshots and epochs; not the number of a member. */
+    /** The folder with the transactions, snapshots and epochs, but not the member's {@code myid}. */
     private static Path log(Path data) {
         return data.resolve("version-2");
     }

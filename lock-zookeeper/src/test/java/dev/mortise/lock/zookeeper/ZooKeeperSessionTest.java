@@ -40,7 +40,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 
-/** One server, and what becomes of sessions, connections and nodes under a lock: lost replies, ends, meddling, interrupts. */
+/** Tests locks on one server with lost responses, expired sessions, deleted nodes and interrupts. */
 @RealTime
 class ZooKeeperSessionTest {
     private static final Random RANDOM = new Random(TestSeed.get());
@@ -112,9 +112,11 @@ class ZooKeeperSessionTest {
         await().atMost(LONGEST).until(() -> nodes(claim).isEmpty());
     }
 
-    // ------------------------------------------------------------------------------------------------- lost replies
+    // Lost responses
 
-    /** The node is there, and its maker does not know: found again, or else undone by the release that follows. */
+    /**
+     * The node exists, but its client does not know. The client finds it again, or the following release deletes it.
+     */
     @RepeatedTest(3)
     void theReplyToAnAcquireIsLost() throws Exception {
         Claim claim = Holds.claim("a", LEASE);
@@ -134,7 +136,9 @@ class ZooKeeperSessionTest {
         assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
     }
 
-    /** As before, but behind another one, whom the lost place must not block or pass. */
+    /**
+     * The lock is held when the create's response is lost. The waiter must not pass the holder, or leave a node behind.
+     */
     @Test
     void theReplyToAWaitersAcquireIsLost() throws Exception {
         Hold held = b.sure("a", LEASE);
@@ -146,7 +150,7 @@ class ZooKeeperSessionTest {
             wait.get(4, TimeUnit.SECONDS);
             throw new AssertionError("passed the holder");
         } catch (TimeoutException e) {
-            // It waits.
+            // The waiter is still waiting, as expected.
             assertThat(b.release(held)).isTrue();
             Hold next = wait.get(30, TimeUnit.SECONDS).orElseThrow();
             assertThat(next.token).isGreaterThan(held.token);
@@ -160,7 +164,7 @@ class ZooKeeperSessionTest {
         assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
     }
 
-    /** What a waiter is asked when its turn has come, and whose answer is lost. */
+    /** The lock becomes free, and the response to the waiter's next request for its own node is lost. */
     @Test
     void theReplyToAConfirmationIsLost() throws Exception {
         Hold held = b.sure("a", LEASE);
@@ -181,7 +185,7 @@ class ZooKeeperSessionTest {
         assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
     }
 
-    /** Released or not: it is asked again, and then it is. */
+    /** The outcome of the release is unknown, so it is retried until the store acknowledges it. */
     @RepeatedTest(3)
     void theReplyToAReleaseIsLost() throws Exception {
         Hold hold = a.sure("a", LEASE);
@@ -190,13 +194,13 @@ class ZooKeeperSessionTest {
         Taker.stop(hold);
         assertThat(a.backend.release(hold.claim)).as("once more").isFalse();
         assertThat(nodes(hold.claim)).isEmpty();
-        // The same process and another one.
+        // Both this client and another can acquire the lock afterwards.
         Hold again = a.sure("a", LEASE);
         assertThat(a.release(again)).isTrue();
         assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
     }
 
-    /** The next one is of the same client, and would have heard of it by that reply. */
+    /** The next waiter belongs to the same client as the release whose response is lost. */
     @RepeatedTest(3)
     void theReplyToAReleaseThatPassesIsLost() throws Exception {
         Hold held = a.sure("a", LEASE);
@@ -208,7 +212,7 @@ class ZooKeeperSessionTest {
         grantedOrUndone(wait, claim, held);
     }
 
-    /** Its turn comes while it is interrupted: granted, or gone without a trace. */
+    /** An interrupt races with the grant. The waiter either gets the lock or leaves no node. */
     @Test
     void aWaiterIsInterruptedWhenItsTurnComes() throws Exception {
         int granted = 0;
@@ -244,7 +248,7 @@ class ZooKeeperSessionTest {
         assertThat(granted).isBetween(1, 200);
     }
 
-    /** Not known, and not lost. */
+    /** A renewal without a response has an unknown result, and does not end the lease. */
     @Test
     void theReplyToARenewalIsLost() throws Exception {
         Hold hold = a.sure("a", LEASE);
@@ -260,7 +264,7 @@ class ZooKeeperSessionTest {
         assertThat(a.release(other)).isTrue();
     }
 
-    /** One renewal in three has no answer: no lease is lost of it. */
+    /** The connection breaks before each of three renewals, and the lease survives. */
     @Test
     void someRenewalsFail() throws Exception {
         Hold hold = a.sure("a", LEASE);
@@ -272,7 +276,7 @@ class ZooKeeperSessionTest {
         assertThat(a.release(hold)).isTrue();
     }
 
-    /** The whole request arrives when its caller has given up, and so does its undo: nothing stays. */
+    /** The acquire and its undo both arrive after the caller has given up. No node remains. */
     @Test
     @Slow("rule 7.10 under REQUESTS_LATE")
     void anAcquireArrivesAfterItsCallerHasGoneAway() throws Exception {
@@ -288,7 +292,7 @@ class ZooKeeperSessionTest {
         a.undone(claim);
         nothingIsLeftOf(claim);
         assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
-        // Nor does it come later.
+        // The node must not appear later either.
         long end = System.nanoTime() + Duration.ofSeconds(2).toNanos();
         await().atMost(LONGEST).until(() -> {
             assertThat(nodes(claim)).isEmpty();
@@ -296,7 +300,10 @@ class ZooKeeperSessionTest {
         });
     }
 
-    /** Stopped, a black hole, and hung: in each the call ends in time, says so, and leaves nothing for later. */
+    /**
+     * With refused connections, a black hole or a frozen server, the call fails in time, names the server and leaves no
+     * node.
+     */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED and NETWORK_GONE")
     void aServerThatDoesNotAnswerEndsTheWaitInTime() throws Exception {
@@ -325,7 +332,7 @@ class ZooKeeperSessionTest {
         assertThat(a.release(a.sure("a", LEASE))).isTrue();
     }
 
-    /** Connections break all the time: all go on, nobody is forgotten, and nothing is left. */
+    /** Connections break repeatedly. Both clients are served afterwards, and no node remains. */
     @Test
     @Slow("rules 6.2, 6.4 and 7.12 under CONNECTIONS_BROKEN")
     void connectionsBreakAgainAndAgain() throws Exception {
@@ -343,7 +350,9 @@ class ZooKeeperSessionTest {
         await().atMost(LONGEST).until(() -> Inspector.ofAll(inspector).isEmpty());
     }
 
-    /** Each of four is told of those before it, whatever becomes of connections: nobody is forgotten, or passes another. */
+    /**
+     * Four clients queue for one lock while their connections break. Each is served, and no two hold the lock at once.
+     */
     @Test
     void fourInLineWhileConnectionsBreak() throws Exception {
         List<Taker> four = new ArrayList<>(List.of(a, b));
@@ -385,9 +394,9 @@ class ZooKeeperSessionTest {
         return count;
     }
 
-    // ------------------------------------------------------------------------------------------------------ sessions
+    // Sessions
 
-    /** The session's end is the end of all its claims, of each by itself, and of no others. */
+    /** The end of a session ends each of its claims, and no claim of another session. */
     @Test
     void aSessionThatEndsEndsAllItsClaims() throws Exception {
         List<Hold> all = new ArrayList<>();
@@ -404,7 +413,7 @@ class ZooKeeperSessionTest {
         }
         List<Hold> next = new ArrayList<>();
         for (Hold hold : all) {
-            Taker.stop(hold); // The store has given it up, which is an eviction.
+            Taker.stop(hold); // The store has ended the hold, as in an eviction.
             next.add(b.atOnce(hold.claim.name(), LEASE));
         }
         await().atMost(LONGEST)
@@ -418,12 +427,12 @@ class ZooKeeperSessionTest {
         }
         assertThat(b.renew(others)).isEqualTo(Answer.LIVE);
         assertThat(b.release(others)).isTrue();
-        // And it goes on with another session.
+        // The client continues with a new session.
         Hold again = a.sure("a", LEASE);
         assertThat(a.release(again)).isTrue();
     }
 
-    /** Each lease has a loss of its own, and its client goes on. */
+    /** Each lease reports its own loss, and the client keeps working. */
     @Test
     void eachLeaseOfASessionIsToldOfItsLoss() throws Exception {
         List<Loss> losses = new CopyOnWriteArrayList<>();
@@ -446,7 +455,7 @@ class ZooKeeperSessionTest {
         }
     }
 
-    /** The session under the only claim of this name. */
+    /** Returns the session that owns the only claim of this name. */
     private static long session(String name) throws Exception {
         for (String path : Inspector.all(inspector)) {
             if (path.contains(name) && Inspector.session(inspector, path) != 0) {
@@ -456,7 +465,7 @@ class ZooKeeperSessionTest {
         throw new AssertionError("no claim of " + name);
     }
 
-    /** A place in the queue ends with its session; who waits in it is not forgotten. */
+    /** A waiter's node ends with its session. The waiter must rejoin the queue or fail, and must not wait forever. */
     @Test
     void aSessionThatEndsForgetsNoWaiter() throws Exception {
         Hold held = b.sure("a", LEASE);
@@ -465,7 +474,7 @@ class ZooKeeperSessionTest {
         Inspector.expire(
                 "127.0.0.1:" + server.port(),
                 Inspector.session(inspector, nodes(claim).get(0)));
-        // In any case not granted, as long as the other has it.
+        // The waiter must not be granted the lock while the other client holds it.
         assertThat(b.renew(held)).isEqualTo(Answer.LIVE);
         try {
             wait.get(2, TimeUnit.SECONDS);
@@ -496,14 +505,14 @@ class ZooKeeperSessionTest {
         assertThat(b.release(b.atOnce(claim.name(), LEASE))).isTrue();
     }
 
-    /** Its connection moves to another one, as after a quick reconnect elsewhere: the claims stay what they are. */
+    /** Another client takes over the session and then closes it. The holder's renewal must report the end. */
     @Test
     void aSessionThatIsTakenOverIsNotCountedOn() throws Exception {
         Hold hold = a.sure("a", SHORT.multipliedBy(3));
         long session = Inspector.session(inspector, nodes(hold.claim).get(0));
         ZooKeeper thief = Inspector.take("127.0.0.1:" + server.port(), session);
         try {
-            // Both fight for it; whatever is answered must be true.
+            // Both clients compete for the session. Every renewal's result must still be correct.
             for (int i = 0; i < 5; i++) {
                 Answer unused = a.renew(hold);
             }
@@ -518,7 +527,7 @@ class ZooKeeperSessionTest {
         assertThat(b.release(next)).isTrue();
     }
 
-    // ------------------------------------------------------------------------------------------------------- meddling
+    // Nodes deleted by other clients
 
     private static void delete(String path) throws InterruptedException, KeeperException {
         inspector.delete(path, -1);
@@ -552,7 +561,7 @@ class ZooKeeperSessionTest {
         assertThat(a.release(next)).isTrue();
     }
 
-    /** In the middle of the queue: who was behind it does not take the lock beside the holder. */
+    /** The waiter behind the deleted node must not get the lock while the holder has it. */
     @Test
     void somebodyDeletesAWaiterInTheMiddle() throws Exception {
         Hold held = b.sure("a", LEASE);
@@ -573,7 +582,7 @@ class ZooKeeperSessionTest {
         grantedOrUndone(first, middle, held);
     }
 
-    /** ZooKeeper removes a container without children whenever it looks: between its making and the first child, too. */
+    /** ZooKeeper can remove an empty container at any time, even just before a claim's node is created in it. */
     @Test
     void theParentIsRemovedAgainAndAgain() throws Exception {
         Hold first = a.sure("reaped", LEASE);
@@ -606,7 +615,7 @@ class ZooKeeperSessionTest {
                     inspector.delete(parent, -1);
                     reaped++;
                 } catch (KeeperException.NoNodeException | KeeperException.NotEmptyException e) {
-                    // Until it can.
+                    // The loop retries until the container exists and is empty.
                 } catch (InterruptedException e) {
                     break;
                 }
@@ -635,12 +644,12 @@ class ZooKeeperSessionTest {
         Random random = new Random(6);
         int count = 0;
         while (System.nanoTime() - end < 0) {
-            // Not all the time: numbers are to grow.
+            // Delete only occasionally, so that the sequence numbers can grow.
             if (random.nextInt(20) == 0) {
                 try {
                     inspector.delete(node.substring(0, node.lastIndexOf('/')), -1);
                 } catch (KeeperException.NoNodeException | KeeperException.NotEmptyException e) {
-                    // Another time.
+                    // A later round tries again.
                 }
             }
             assertThat(a.release(a.sure("counted", LEASE))).isTrue();
@@ -650,9 +659,9 @@ class ZooKeeperSessionTest {
         assertThat(count).isGreaterThan(20);
     }
 
-    // ----------------------------------------------------------------------------------------------------- interrupts
+    // Interrupts
 
-    /** At any moment, sometimes twice: nothing is left in the store. */
+    /** Acquires are interrupted at random moments, sometimes twice, and must leave no node. */
     @Test
     void interruptedAcquiresLeaveNothing() throws Exception {
         way().delayReplies(Duration.ofMillis(3));
@@ -671,7 +680,7 @@ class ZooKeeperSessionTest {
                 thread.interrupt();
             }
             try {
-                // What came in spite of it is released as well.
+                // A grant that arrives despite the interrupt is released below.
                 Attempt unused = task.get(20, TimeUnit.SECONDS);
             } catch (ExecutionException e) {
                 assertThat(e.getCause()).isInstanceOfAny(InterruptedException.class, LockStoreException.class);
@@ -686,9 +695,9 @@ class ZooKeeperSessionTest {
         assertThat(b.release(held)).isTrue();
     }
 
-    // ---------------------------------------------------------------------------------------------------------- names
+    // Names
 
-    /** A lock is no node of another one, whatever their names. */
+    /** Different names are different locks, and no lock's node is inside another's. */
     @Test
     void namesDoNotMeet() throws Exception {
         List<String> names = List.of(
@@ -740,7 +749,7 @@ class ZooKeeperSessionTest {
         for (String name : names) {
             assertThat(b.take(name, LEASE, Duration.ZERO)).isEmpty();
         }
-        // All of it is below one node.
+        // All locks are below one root node.
         assertThat(inspector.getChildren("/", false)).containsExactlyInAnyOrder("zookeeper", "mortise");
         assertThat(inspector.getChildren("/zookeeper", false)).containsOnly("config", "quota");
         assertThat(a.renew(all)).containsOnly(Answer.LIVE);

@@ -22,14 +22,14 @@ import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 import org.jspecify.annotations.Nullable;
 
-/** One ZooKeeper, or members of an ensemble, each behind a network that fails as it is told. */
+/** The kit's store: one ZooKeeper server or an ensemble, with a fault-injecting proxy in front of each server. */
 final class ZooKeeperStore implements Store {
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
-    /** So that what waits for the end of a lease waits not for long. */
+    /** Short leases speed up the tests that wait for an expiry. */
     static final Map<String, String> OPTIONS = Map.of("shortest-lease", "300ms");
 
-    /** The only one, or the first of several. */
+    /** The only server, or the first member. */
     final ZooKeeperServer server;
 
     final TcpProxy network;
@@ -41,17 +41,17 @@ final class ZooKeeperStore implements Store {
     final ZooKeeperFaults faults;
     private @Nullable ZooKeeper administrator;
 
-    /** One whose clock is the machine's. */
+    /** Starts a standalone server that uses the machine's clock. */
     ZooKeeperStore(String... settings) {
         this(0, Optional.empty(), settings);
     }
 
-    /** Three, whose clocks can be stepped. */
+    /** Starts an ensemble of three servers whose clocks can be stepped. */
     static ZooKeeperStore three(String... settings) {
         return new ZooKeeperStore(3, ClockShim.compiled(), settings);
     }
 
-    /** @param members 0 for a server that is alone */
+    /** Starts an ensemble, or a standalone server if {@code members} is 0. */
     private ZooKeeperStore(int members, Optional<ClockShim> shim, String... settings) {
         this.shim = shim;
         List<ClockShim.Clock> clocks = new ArrayList<>();
@@ -73,7 +73,7 @@ final class ZooKeeperStore implements Store {
         faults = new ZooKeeperFaults(servers, cluster, networks, clocks);
     }
 
-    /** The same servers, behind networks of its own. */
+    /** Creates a view of the same servers, behind its own proxies. */
     private ZooKeeperStore(ZooKeeperStore of) {
         shim = Optional.empty();
         cluster = of.cluster;
@@ -100,7 +100,7 @@ final class ZooKeeperStore implements Store {
         return Optional.of(new ZooKeeperStore(this));
     }
 
-    /** A client of ZooKeeper itself, with nothing of the library under test. */
+    /** Returns a connected plain ZooKeeper client, which uses none of the code under test. */
     static ZooKeeper connectPlainly(String hosts) throws IOException {
         CountDownLatch connected = new CountDownLatch(1);
         ZooKeeper client = new ZooKeeper(hosts, 60_000, event -> {
@@ -123,7 +123,7 @@ final class ZooKeeperStore implements Store {
         return connect(CALL_TIMEOUT);
     }
 
-    /** A client over the network that fails. */
+    /** Connects through the fault-injecting proxies. */
     @Override
     public ZooKeeperBackend connect(Duration callTimeout) {
         return connect(hosts(), callTimeout, OPTIONS);
@@ -137,7 +137,7 @@ final class ZooKeeperStore implements Store {
         return some.stream().map(each -> "127.0.0.1:" + each.port()).collect(Collectors.joining(","));
     }
 
-    /** Where clients connect to that shall not be at the leader, as it is now. */
+    /** Returns a connect string without the current leader. */
     String followers() {
         List<TcpProxy> some = new ArrayList<>(networks);
         if (cluster != null) {
@@ -153,7 +153,7 @@ final class ZooKeeperStore implements Store {
                         BackendContext.of(System::nanoTime, callTimeout));
     }
 
-    /** Past the network. */
+    /** Returns a plain client that bypasses the proxies. */
     synchronized ZooKeeper administrator() {
         ZooKeeper known = administrator;
         if (known == null) {
@@ -173,7 +173,7 @@ final class ZooKeeperStore implements Store {
         try {
             evict(administrator(), name);
         } catch (KeeperException.ConnectionLossException | KeeperException.SessionExpiredException e) {
-            // The servers were restarted; those without their data do not let one in who has seen more than they have.
+            // The servers were restarted. If they lost their data, they refuse a client that has seen a larger zxid.
             closeAdministrator();
             try {
                 evict(administrator(), name);
@@ -189,7 +189,7 @@ final class ZooKeeperStore implements Store {
     private static void evict(ZooKeeper administrator, String name) throws KeeperException {
         String container = new StoredLayout("").container(name);
         try {
-            // Of several servers this one may lag behind; what is read behind a sync is no older than now.
+            // This server may lag behind the leader, and the sync makes the following read current.
             administrator.sync(container, (code, path, context) -> {}, null);
             List<String> queue = administrator.getChildren(container, false);
             String first = StoredLayout.first(queue);
@@ -197,7 +197,7 @@ final class ZooKeeperStore implements Store {
                 administrator.delete(container + "/" + first, -1);
             }
         } catch (KeeperException.NoNodeException e) {
-            // Nobody holds it.
+            // The lock has no holder.
         } catch (InterruptedException e) {
             throw new AssertionError(e);
         }

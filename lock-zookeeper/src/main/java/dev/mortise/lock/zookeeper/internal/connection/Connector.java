@@ -27,15 +27,13 @@ import org.apache.zookeeper.client.ZKClientConfig;
 public class Connector {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
-    /** A proof of who asks. */
+    /** The credentials for one authentication scheme. */
     public static final class Login {
         private final String scheme;
         private final byte[] secret;
         private final Supplier<byte[]> current;
 
-        /**
-         * @param secret for the scheme {@code digest} {@code user:password}
-         */
+        /** Creates a login with a fixed secret, which is {@code user:password} for the scheme {@code digest}. */
         public Login(String scheme, byte[] secret) {
             this.scheme = scheme;
             this.secret = secret.clone();
@@ -58,8 +56,10 @@ public class Connector {
             new AtomicInteger(ThreadLocalRandom.current().nextInt(1 << 20));
 
     /**
-     * @param hosts {@code h1:2181,h2:2181}, asked for anew with each session
-     * @param logins none for anybody
+     * Creates a connector without connecting.
+     *
+     * @param hosts supplies {@code h1:2181,h2:2181}, and is called again for each connection
+     * @param logins empty to connect anonymously
      */
     public Connector(Supplier<String> hosts, List<Login> logins, ZKClientConfig config, Rights rights) {
         this.rights = rights;
@@ -88,7 +88,7 @@ public class Connector {
         return hosts.get();
     }
 
-    /** Begins a session. Does not wait for it. */
+    /** Starts a session, and does not wait for the connection. */
     public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
         ZooKeeper handle = new ZooKeeper(hosts.get(), timeoutMillis, watcher, false, provider, config);
         for (Login login : logins) {
@@ -168,13 +168,15 @@ public class Connector {
         return Math.min(usual, config.getInt(ZKClientConfig.JUTE_MAXBUFFER, usual)) / 2;
     }
 
-    /** A second way to a session that is there already, as one that has seen nothing yet. Does not wait for it. */
+    /**
+     * Opens a second handle to an existing session. The new handle has seen no zxid. Does not wait for the connection.
+     */
     Again again(ZooKeeper session, Watcher watcher, Hosts.Listener listener) throws IOException {
         Hosts provider = provider(listener);
         return new Again(hosts.get(), session, watcher, provider, config);
     }
 
-    /** Which can be left without an end of the session. */
+    /** A second handle, which can disconnect without ending the session. */
     static final class Again extends ZooKeeper {
         private Again(String hosts, ZooKeeper session, Watcher watcher, Hosts provider, ZKClientConfig config)
                 throws IOException {
@@ -189,13 +191,16 @@ public class Connector {
                     config);
         }
 
-        /** Waits for its threads. */
+        /** Disconnects, and waits for the handle's threads. */
         void leave() {
             cnxn.disconnect();
         }
     }
 
-    /** Why no server lets this client in; the library only tells its log. Takes a moment for each server. */
+    /**
+     * Diagnoses why no server accepts this client, which ZooKeeper's client only logs. Connects to each server in
+     * sequence.
+     */
     public String whyNot(int millisEach) {
         List<String> all = new ArrayList<>();
         boolean secure = Boolean.parseBoolean(config.getProperty(ZKClientConfig.SECURE_CLIENT));

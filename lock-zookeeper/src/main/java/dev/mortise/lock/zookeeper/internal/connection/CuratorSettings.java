@@ -37,7 +37,10 @@ public final class CuratorSettings {
         namespace = Objects.requireNonNullElse(curator.getNamespace(), "");
     }
 
-    /** The chroot and the namespace. Our handles have no chroot, because {@code multi} results would keep it. */
+    /**
+     * The chroot and the namespace. Our handles have no chroot, because the paths in {@code multi} results would
+     * include it.
+     */
     public String path() {
         return namespace.isEmpty() ? chroot : chroot + "/" + namespace;
     }
@@ -52,7 +55,7 @@ public final class CuratorSettings {
     }
 
     private String hosts() {
-        // Curator has none while it replaces its session.
+        // Curator has no connect string while it replaces its session.
         String current = Objects.requireNonNullElse(client.getCurrentConnectionString(), connectString);
         connectString = current;
         return current.split("/", 2)[0];
@@ -70,7 +73,7 @@ public final class CuratorSettings {
         }
     }
 
-    /** Neither Curator nor ZooKeeper's client has an accessor for its logins. */
+    /** Reads the logins by reflection, because neither Curator nor ZooKeeper's client has an accessor for them. */
     private List<Connector.Login> ownLogins() {
         try {
             List<Connector.Login> logins = new ArrayList<>();

@@ -23,13 +23,13 @@ public final class Failures {
 
     private Failures() {}
 
-    /** Nothing was heard in time. */
+    /** The failure for a request that got no response in time, and so may have taken effect. */
     public static StoreFailure silence(String why) {
         return StoreFailure.unavailable(
                 why, "check that a majority of the servers runs and can be reached", true, null);
     }
 
-    /** The server answered with an error. */
+    /** The failure for an error code from the server or from ZooKeeper's client. */
     public static StoreFailure answered(int code, String path) {
         Code what = Code.get(code);
         String said = what == null ? "error " + code : what.name();

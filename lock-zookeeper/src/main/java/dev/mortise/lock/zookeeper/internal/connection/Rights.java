@@ -24,13 +24,13 @@ public final class Rights {
     private final Function<String, List<ACL>> configured;
     private volatile boolean loggedIn;
 
-    /** Takes the configured ACL by path, which is empty where there is none. */
+    /** {@code configured} returns the ACL for a path, or an empty list if none is configured. */
     Rights(Function<String, List<ACL>> configured, boolean loggedIn) {
         this.configured = configured;
         this.loggedIn = loggedIn;
     }
 
-    /** From the option {@code acl}, in the syntax of ZooKeeper's {@code setAcl} with optional permissions. */
+    /** Parses the option {@code acl}, which has the syntax of ZooKeeper's {@code setAcl} with optional permissions. */
     public static Rights parse(String option, boolean loggedIn) {
         List<ACL> acl = option.isBlank()
                 ? List.of()

@@ -30,10 +30,10 @@ public final class Session {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     /**
-     * What the server said.
+     * The result of a request.
      *
-     * @param sent when it was asked, before the send
-     * @param path of a node that was made
+     * @param sent the ticker's time just before the request was sent
+     * @param path the path of the created node, if any
      */
     public record Reply(
             int code,
@@ -50,7 +50,7 @@ public final class Session {
             return code == Code.OK.intValue();
         }
 
-        /** Whether a server has answered at all. */
+        /** Whether this is a server's response, rather than a failure of the connection or the session. */
         public boolean isAnswer() {
             return !is(Code.CONNECTIONLOSS)
                     && !is(Code.SESSIONEXPIRED)
@@ -59,7 +59,7 @@ public final class Session {
                     && !is(Code.SESSIONMOVED);
         }
 
-        /** As long as the outcome of a request is of no matter, it may be sent again. */
+        /** Whether the outcome is unknown but the session may be alive, so that an idempotent request can be resent. */
         public boolean isToBeSentAgain() {
             return is(Code.CONNECTIONLOSS) || is(Code.OPERATIONTIMEOUT) || is(Code.SESSIONMOVED);
         }
@@ -75,10 +75,10 @@ public final class Session {
     private final Connector connector;
     private final Set<ByteBuffer> rotatedLogins = ConcurrentHashMap.newKeySet();
 
-    /** The bytes of the paths of all nodes that this session owns, or may. */
+    /** The total bytes of the paths of all nodes that this session owns or may own. */
     private final AtomicInteger pathBytes = new AtomicInteger();
 
-    /** When the keeper last wrote for those who wait here. */
+    /** When the keeper last sent a write for this session's waiters. */
     private volatile long lastBeat;
 
     private volatile long lastWrite;
@@ -86,8 +86,8 @@ public final class Session {
     /**
      * Starts connecting.
      *
-     * @param lease of its claims, in nanoseconds
-     * @param tau see {@link SessionProof}
+     * @param lease the lease of this session's claims, in nanoseconds
+     * @param tau the leader's ping interval; see {@link SessionProof}
      */
     public Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context)
             throws IOException {
@@ -144,8 +144,6 @@ public final class Session {
         }
     }
 
-    // ---------------------------------------------------------------------------------------------------- requests
-
     private final class Sent {
         final CompletableFuture<Reply> reply = new CompletableFuture<>();
         private final boolean write;
@@ -180,7 +178,7 @@ public final class Session {
         }
     }
 
-    /** An ephemeral node with the next number. */
+    /** Creates an ephemeral sequential node. */
     public CompletableFuture<Reply> create(String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
@@ -193,7 +191,7 @@ public final class Session {
         return sent.reply;
     }
 
-    /** The same, and the container for it, both or none. The answer has no {@link Stat}. */
+    /** Creates a container and an ephemeral sequential node in it, atomically. The reply has no {@link Stat}. */
     public CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.multi(
@@ -209,7 +207,7 @@ public final class Session {
                     }
                     int why = code;
                     if (results != null && code != Code.OK.intValue()) {
-                        // Of those that failed, the first with a reason of its own.
+                        // Report the operation that caused the failure; the others were only rolled back or skipped.
                         for (OpResult each : results) {
                             if (each instanceof OpResult.ErrorResult error
                                     && error.getErr() != Code.OK.intValue()
@@ -225,7 +223,7 @@ public final class Session {
         return sent.reply;
     }
 
-    /** A node that stays. */
+    /** Creates a persistent node. */
     public CompletableFuture<Reply> createRoot(String path, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
@@ -255,7 +253,7 @@ public final class Session {
         return sent.reply;
     }
 
-    /** Nobody waits for that node any more. */
+    /** Removes a watch that is no longer needed. */
     public void forget(String path, Watcher watcher) {
         try {
             handle.removeWatches(path, watcher, WatcherType.Children, true, (code, asked, context) -> {}, null);
@@ -265,8 +263,8 @@ public final class Session {
     }
 
     /**
-     * With a watcher that is told when the node goes, if it is there now. It looks at the children, of which there are none, and
-     * not at the data, which each sign of life writes anew.
+     * Watches for the deletion of a node, if it exists. The watch is on the node's children, of which there are none,
+     * because every renewal and keep-alive rewrites its data.
      */
     public CompletableFuture<Reply> watch(String path, Watcher watcher) {
         Sent sent = new Sent(false);
@@ -294,7 +292,7 @@ public final class Session {
         return write(path, data, -1);
     }
 
-    /** Only if the node has this version; -1 for any. */
+    /** Writes the data if the node has this version; -1 matches any version. */
     public CompletableFuture<Reply> write(String path, byte[] data, int version) {
         Sent sent = new Sent(true);
         handle.setData(
@@ -308,7 +306,7 @@ public final class Session {
         return sent.reply;
     }
 
-    /** What is read behind it is no older than now. */
+    /** Makes the server catch up with the leader, so that reads sent after this call are current. */
     public CompletableFuture<Reply> sync(String path) {
         Sent sent = new Sent(false);
         handle.sync(path, (code, asked, context) -> sent.answered(code, null, null, null, null), null);

@@ -5,35 +5,37 @@ import java.util.ArrayDeque;
 import java.util.OptionalLong;
 
 /**
- * Until when a session is certain to live, as far as the answers show that it has had.
+ * Computes, from a session's responses, the time until which the session is certain to last.
  *
- * <p>A session ends when its <em>leader</em> has heard nothing of it for the session's timeout S. But the leader does not hear of
- * a client's requests: the server that the client is connected to notes that the client was there, and tells the leader in its
- * answer to the leader's next ping, sent every half tick. A write that this server forwards does not restart the leader's timer,
- * and neither does its commit. So an answered write proves nothing by itself. What proves it is a chain of three:
+ * <p>A session expires when the <em>leader</em> has seen no activity of it for the session timeout S. The leader does
+ * not count a client's requests as activity. Instead, the client's server records the activity, and reports it in its
+ * response to the leader's next ping, which is sent every half tick. Neither a write that this server forwards nor its
+ * commit restarts the leader's timer, so one successful write proves nothing. The proof is a chain of three requests:
  *
  * <ol>
- *   <li><b>w1</b>, any request, sent at t1 and answered at r1: from r1 on at the latest the server has it noted;
- *   <li><b>w2</b>, a write sent at r1 + τ or later, and answered at r2. It was committed by a leader that had a ping due
- *       since r1, so that a ping left the leader after r1 and before the commit, or at the commit's heels before it; and it
- *       came to the server before the commit did, because they take the same way. So by r2 the server has answered a ping
- *       that it got after r1, and told of the client;
- *   <li><b>w3</b>, a write sent at r2 or later: it took the same way as that answer and came behind it. When w3 was
- *       committed, the leader had been told, after t1, that the client is there.
+ * <li><b>w1</b> is any request, sent at t1, whose response arrives at r1. By r1 the server has recorded the activity.
+ * <li><b>w2</b> is a write, sent at r1 + τ or later, whose response arrives at r2. The leader that committed it had a
+ *     ping due after r1, so a ping left the leader after r1 and before the commit, if only just before it. That ping
+ *     reached the server before the commit, because both use the same connection. By r2 the server has therefore
+ *     responded to a ping that it received after r1, and has reported the activity.
+ * <li><b>w3</b> is a write, sent at r2 or later. It reaches the leader over the same connection as that ping response,
+ *     and after it. When w3 is committed, the leader has therefore learned of the client's activity, at a time after
+ *     t1.
  * </ol>
  *
- * So the session lives until t1 + S at least. τ is the time between two pings: half a tick, which is at most a quarter of the
- * shortest session timeout, as long as that is two ticks or more, its default. Delays on the network and pauses of the client's
- * server only make it later. If the client changes its server in between, the new one asks the leader whether the session
- * lives, which restarts the timer; a new leader restarts all timers. A session's creation starts it at the leader, by a commit:
- * a new session lives until S after the connection was begun.
+ * <p>The session thus lasts at least until t1 + S. τ is the time between two pings: half a tick. That is at most a
+ * quarter of the shortest session timeout, provided that this timeout is at least two ticks, which is its default.
+ * Network delays and pauses of the client's server only make the session end later. If the client moves to another
+ * server in between, that server revalidates the session with the leader, which restarts the timer. A new leader
+ * restarts all timers. The commit that creates a session starts its timer at the leader, so a new session lasts until S
+ * after the connection attempt began.
  *
- * <p>What remains is said in {@code docs/stores/zookeeper.md}: a leader whose thread for pings is due and does not get to run while
- * it commits writes, for as long as that. This is why the proof is asked for two ways, w2 and w3, and why leases are half a
- * session.
+ * <p>One risk remains, and is described in {@code docs/stores/zookeeper.md}: a leader that keeps committing writes
+ * while its ping thread is due but does not run for that long. This is why the proof requires two writes, w2 and w3,
+ * and why a lease is half a session.
  *
- * <p>Source: ZooKeeper 3.9.5, {@code Leader.lead}, {@code LearnerHandler.run}, {@code Learner.ping}, {@code
- * SessionTrackerImpl.touchSession}. For any thread.
+ * <p>Source: ZooKeeper 3.9.5, {@code Leader.lead}, {@code LearnerHandler.run}, {@code Learner.ping},
+ * {@code SessionTrackerImpl.touchSession}. Thread-safe.
  */
 public final class SessionProof {
     private final long tau;
@@ -42,10 +44,10 @@ public final class SessionProof {
     private boolean opened;
     private long end;
 
-    /** w1, oldest first: when it was sent and answered. */
+    /** The candidates for w1, oldest first, each as {t1, r1}. */
     private final ArrayDeque<long[]> requests = new ArrayDeque<>();
 
-    /** w2, oldest first: when it was answered, and the t1 that it stands for. */
+    /** The candidates for w2, oldest first, each as {r2, the t1 of its w1}. */
     private final ArrayDeque<long[]> writes = new ArrayDeque<>();
 
     private long lastBase;
@@ -57,17 +59,17 @@ public final class SessionProof {
     private OptionalLong resumedEnd = OptionalLong.empty();
 
     /**
-     * Of a session that is not open yet.
+     * Creates the proof for a session that is not open yet.
      *
      * @param tau the longest time between two pings of the leader, in nanoseconds
-     * @param grain requests that follow each other within less need not be told apart
+     * @param grain of the requests sent within this many nanoseconds of each other, only the first is recorded
      */
     SessionProof(long tau, long grain) {
         this.tau = tau;
         this.grain = grain;
     }
 
-    /** It was made over a connection begun at this time or later. */
+    /** Records that the session was created over a connection attempt that started at {@code begun} or later. */
     synchronized void opened(long begun, long timeout) {
         this.timeout = timeout;
         opened = true;
@@ -104,14 +106,17 @@ public final class SessionProof {
         return true;
     }
 
-    /** The session was resumed over a connection begun at this time or later. */
+    /** Records that the session was resumed over a connection attempt that started at {@code begun} or later. */
     synchronized void resumed(long begun, long newTimeout) {
         timeout = Math.min(timeout, newTimeout);
         end = Nanos.earlier(end, begun + timeout);
         resumedEnd = OptionalLong.empty();
     }
 
-    /** Returns the start of a lease that ends within the session's proven life, and no later than {@code sent}. */
+    /**
+     * Returns the start of a lease: no later than {@code sent}, and early enough for the lease to end by the proved
+     * end.
+     */
     public synchronized long promise(long sent, long length) {
         long since = Nanos.earlier(sent, Nanos.earlier(end, resumedEnd.orElse(end)) - length);
         promised = Nanos.later(promised, since + length);
@@ -123,7 +128,7 @@ public final class SessionProof {
         return timeout;
     }
 
-    /** A request was answered by the server. A write counts as one only if it has taken effect. */
+    /** Records a server's response. {@code write} must be true only for a write that took effect. */
     synchronized void answered(long sent, long at, boolean write) {
         if (!opened) {
             return;
@@ -137,7 +142,7 @@ public final class SessionProof {
                 first = requests.pollFirst();
             }
             if (first != null) {
-                // It may serve the next write as well: nothing later may be old enough then.
+                // Keep this w1 for the next write, for which no later request may be old enough.
                 requests.addFirst(first);
                 if (first[0] - lastBase > 0) {
                     lastBase = first[0];
@@ -151,7 +156,7 @@ public final class SessionProof {
         }
     }
 
-    /** Until when the session lives at least; only if {@link #isOpened}. */
+    /** The time until which the session is certain to last. Valid only if {@link #isOpened}. */
     public synchronized long end() {
         return end;
     }

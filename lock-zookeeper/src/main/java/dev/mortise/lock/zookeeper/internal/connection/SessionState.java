@@ -19,15 +19,15 @@ import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
- * The ZooKeeper handle of one {@link Session} and the state of its connection: opening, resuming, leaving a silent
- * server, and the end. Thread-safe.
+ * The ZooKeeper handle of one {@link Session}, and the state of its connection. It opens, resumes and closes the
+ * session, and leaves a server that does not respond. Thread-safe.
  */
 public final class SessionState implements Watcher, Hosts.Listener {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
     private static final AtomicLong CONNECTIONS = new AtomicLong();
 
-    /** A reconnection takes up to a second, so a shorter silence is not worth one. */
+    /** The minimum wait for a response before reconnecting, because a reconnection takes up to a second. */
     private static final long SHORTEST_SILENCE = TimeUnit.MILLISECONDS.toNanos(750);
 
     private final Connector connector;
@@ -106,7 +106,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
         return allowed;
     }
 
-    /** A server with a lower {@code maxSessionTimeout} would end the session before a holder's deadline. */
+    /** Checks the server first: a lower {@code maxSessionTimeout} would end the session before a holder's deadline. */
     private boolean mayResumeOn(InetSocketAddress server) {
         if (proof.mayResume(ticker.getAsLong())) {
             return true;
@@ -115,13 +115,16 @@ public final class SessionState implements Watcher, Hosts.Listener {
         return granted > 0 && proof.mayResume(ticker.getAsLong() + granted);
     }
 
-    /** The same for the second handle of {@link #askAgain}, which must not take over a connected session. */
+    /**
+     * Checks a server for the second handle of {@link #askAgain}. That handle must neither end the session before a
+     * holder's deadline nor take over a connected session.
+     */
     private boolean mayAskOn(InetSocketAddress server) {
         long granted = connected ? 0 : grantedTimeout(server);
         return granted > 0 && !connected && proof.mayShorten(ticker.getAsLong(), granted);
     }
 
-    /** In nanoseconds; zero if the server does not respond. */
+    /** Returns the session timeout that a server grants, in nanoseconds, or zero if it does not respond. */
     private long grantedTimeout(InetSocketAddress server) {
         try {
             Deadline limit = Deadline.after(Math.min(callTimeout / 2, proof.timeout() / 3));
@@ -194,8 +197,8 @@ public final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /**
-     * Leaves a silent connection early enough for the call to finish over the next one. If that happened lately, the
-     * servers may merely be slow, and get the whole call timeout.
+     * Drops an unresponsive connection early enough for the call to finish over the next one. After a recent drop, the
+     * servers may merely be slow, so they get the whole call timeout.
      */
     void leaveIfSilent(long now) {
         boolean lately = lastKick != made && now - lastKick < 10 * callTimeout;
@@ -206,7 +209,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
         }
     }
 
-    /** Drops the connection if it has given no response since then. */
+    /** Drops the connection, unless it has delivered a response or was dropped after {@code since}. */
     public void kick(long since) {
         if (isDead() || lastAnswer - since > 0 || lastKick - since > 0) {
             return;
@@ -222,8 +225,9 @@ public final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /**
-     * Checks over a second handle whether a session that has been disconnected for so long still exists. Servers that
-     * lost their data silently refuse the first handle, because it has seen a larger zxid. Does not wait.
+     * Checks over a second handle whether a session that has been disconnected for {@code lostFor} nanoseconds still
+     * exists. Servers that lost their data silently refuse the first handle, because it has seen a larger zxid. Does
+     * not wait.
      */
     void askAgain(long lostFor) {
         if (connected || isDead() || !proof.isOpened() || ticker.getAsLong() - lostAt < lostFor) {

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 public final class Sessions {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
-    /** Further lease lengths are rounded down, because servers limit the connections per host. */
+    /** Beyond this many lease lengths, new ones are rounded down, because servers limit the connections per host. */
     private static final int EXACT_LENGTHS = 4;
 
     private static final int MOST_CONNECTING = 3;
@@ -69,7 +69,8 @@ public final class Sessions {
                 Session ready = ready(lease, pathBytes);
                 List<Session> pending = List.of();
                 if (ready == null) {
-                    // In this order, a session that opens meanwhile is pending or ready.
+                    // Read the pending sessions first, so that one that opens meanwhile is found by one of the two
+                    // calls.
                     pending = pending(length(lease));
                     ready = ready(length(lease), pathBytes);
                 }

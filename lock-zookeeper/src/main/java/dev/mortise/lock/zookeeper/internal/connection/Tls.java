@@ -107,10 +107,10 @@ public final class Tls {
     }
 
     /**
-     * Shakes hands as the library does, which tells only its log why that fails.
+     * Repeats the TLS handshake of ZooKeeper's client, which only logs why it failed.
      *
-     * @param socket connected, with a limit for reads
-     * @return what came of it, and what to do
+     * @param socket a connected socket with a read timeout
+     * @return the outcome and a suggested remedy
      */
     static String whyNot(ZKClientConfig config, Socket socket, String host, int port) {
         String server = host + ":" + port;
@@ -124,7 +124,7 @@ public final class Tls {
             secure.setSSLParameters(parameters);
             secure.startHandshake();
             done = true;
-            // From TLS 1.3 on a server refuses a client's certificate afterwards.
+            // Since TLS 1.3, a server rejects a client certificate only after the client has finished the handshake.
             return secure.getInputStream().read() < 0
                     ? failures.clientRejected(server, null).describe()
                     : server + ": TLS connected, but no session was established";

@@ -39,7 +39,10 @@ public final class VersionQuery {
         return versions;
     }
 
-    /** ZooKeeper's own helper reads to the end, and discards the response if a proxy then resets the connection. */
+    /**
+     * Reads one line. ZooKeeper's own helper reads to the end, and discards the response if a proxy resets the
+     * connection.
+     */
     private static String firstLine(InetSocketAddress server, ZKClientConfig config, int millis)
             throws IOException, X509Exception {
         try (ClientX509Util tls = new ClientX509Util();

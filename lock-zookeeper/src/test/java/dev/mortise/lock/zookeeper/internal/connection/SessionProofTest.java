@@ -11,9 +11,9 @@ import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 
 /**
- * {@link SessionProof} against a model of what the servers do, in virtual time: a leader that pings each half tick and is paused now
- * and then, a follower that is paused now and then, ways between them that deliver in order and whenever they like, and a client
- * that asks whenever it likes. The session must never end before the proof says.
+ * Checks {@link SessionProof} against a model of the servers, in virtual time. The leader pings every half tick, and
+ * both it and the follower pause at random. Messages arrive in order, after random delays, and the client sends
+ * requests at random times. The session must never end before its proved end.
  */
 class SessionProofTest extends VirtualTimeProperty {
     private static final long HALF_TICK = 100;
@@ -22,7 +22,7 @@ class SessionProofTest extends VirtualTimeProperty {
 
     private int extended;
 
-    /** What is under way: in the order of its sending, and not before its time. */
+    /** Messages in flight. They are delivered in sending order, and not before their arrival time. */
     private static final class Way {
         private final List<long[]> items = new ArrayList<>();
         private long last;
@@ -41,14 +41,14 @@ class SessionProofTest extends VirtualTimeProperty {
     private static final int WRITE = 1;
     private static final int READ = 2;
 
-    /** How a wrong proof would count. */
+    /** A way to compute the session's end: the real proof, or a wrong one. */
     private interface Judge {
         void answered(long sent, long at, boolean write);
 
         long end();
     }
 
-    /** The most by which the session ended before it was promised to; 0 or less if it never did. */
+    /** Returns how long before its proved end the session expired, or zero or less if it did not expire early. */
     private static long worst(long seed, boolean leaderPauses, Judge judge) {
         SplittableRandom random = new SplittableRandom(seed);
         Way toFollower = new Way();
@@ -68,7 +68,7 @@ class SessionProofTest extends VirtualTimeProperty {
         long asks = 1 + random.nextLong(400);
         boolean cut = false;
         for (long now = 0; now < 12_000; now++) {
-            // The client: it stops to ask at some time, and so everything depends on what was promised by then.
+            // The client stops sending at 9,000, so the session expires and the last proved end is tested.
             if (now >= nextAsk && now < 9_000) {
                 nextAsk = now + 1 + random.nextLong(asks);
                 boolean write = random.nextInt(3) > 0;
@@ -83,11 +83,11 @@ class SessionProofTest extends VirtualTimeProperty {
                 leaderWakes = now + random.nextLong(900);
             }
             if (random.nextInt(2_000) == 0) {
-                cut = !cut; // What is sent stays on its way for long.
+                cut = !cut; // During a cut, messages between the servers have long delays.
             }
             if (now >= followerWakes) {
-                // Negative: from the client. What comes from the leader is in the same list for simplicity of the order
-                // only.
+                // The follower handles the client's requests, which have negative numbers, and then the leader's
+                // messages.
                 for (long[] item = toFollower.take(now); item != null; item = toFollower.take(now)) {
                     if (item[2] < 0) {
                         touched = true;
@@ -109,7 +109,7 @@ class SessionProofTest extends VirtualTimeProperty {
             }
             if (now >= leaderWakes) {
                 if (now - touchedAtLeader >= TIMEOUT) {
-                    // It ends now. What was promised by now must be over.
+                    // The session expires now, so its proved end must have passed.
                     fromLeader.items.clear();
                     return Math.max(worst, promised - now);
                 }
@@ -166,7 +166,7 @@ class SessionProofTest extends VirtualTimeProperty {
         };
     }
 
-    /** Also when the leader pauses: it resumes its pings as soon as it resumes at all. */
+    /** The proof also holds when the leader pauses, because it sends the overdue ping as soon as it resumes. */
     @Property(tries = 2 * SEEDS, seed = "1")
     void theSessionNeverEndsBeforeItIsPromisedTo(@ForAll("seeds") long seed, @ForAll boolean leaderPauses) {
         fromLeader = new Way();
@@ -180,7 +180,7 @@ class SessionProofTest extends VirtualTimeProperty {
         assertThat(extended).as("sessions whose proven end moved").isGreaterThan(tries / 10);
     }
 
-    /** The model is one that shows mistakes: each answered write taken for a sign of life. */
+    /** The model must expose a wrong proof that treats each successful write as restarting the session's timer. */
     @Test
     void aWriteAloneProvesNothing() {
         assertThat(worstOf(
@@ -201,7 +201,7 @@ class SessionProofTest extends VirtualTimeProperty {
                 .isPositive();
     }
 
-    /** Two writes with a ping's time between them: the answer to that ping may still be on its way. */
+    /** Two writes one ping interval apart are not enough, because the response to that ping may still be in flight. */
     @Test
     void norDoTwo() {
         assertThat(worstOf(
@@ -246,7 +246,7 @@ class SessionProofTest extends VirtualTimeProperty {
         assertThat(proof.end()).isEqualTo(1000);
     }
 
-    /** The ticker may begin anywhere, and run over. */
+    /** The ticker may start at any value, and may overflow. */
     @Test
     void theTickerMayRunOver() {
         long start = Long.MAX_VALUE - 100;
