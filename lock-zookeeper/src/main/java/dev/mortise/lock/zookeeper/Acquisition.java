@@ -31,15 +31,15 @@ final class Acquisition {
             throw new InterruptedException();
         }
         ClaimState state = claims.beginAcquire(claim);
-        boolean fine = false;
+        boolean succeeded = false;
         try {
             Attempt attempt = run(state, lease, Deadline.after(patience));
-            fine = true;
+            succeeded = true;
             return attempt;
         } catch (StoreFailure e) {
             throw settings.failed("acquire", claim.name(), e);
         } finally {
-            claims.endAcquire(state, lease, fine);
+            claims.endAcquire(state, lease, succeeded);
         }
     }
 
@@ -51,12 +51,12 @@ final class Acquisition {
         try {
             Deadline until = limit;
             int lost = 0;
-            boolean place = state.session() != null && entry.placeKept();
-            if (!place) {
+            boolean hasNode = state.session() != null && entry.hasEarlierNode();
+            if (!hasNode) {
                 entry.leave();
             }
             while (true) {
-                if (place || entry.takePlace(until)) {
+                if (hasNode || entry.join(until)) {
                     Attempt attempt = wait.run();
                     if (attempt != null) {
                         withdraw = false;
@@ -64,10 +64,10 @@ final class Acquisition {
                     }
                 }
                 // The node was deleted or its session ended: start over, a limited number of times.
-                place = false;
+                hasNode = false;
                 entry.leave();
                 if (++lost > 20 || (limit.isOver() && end.isOver())) {
-                    throw Failures.silence("the queue entry was lost repeatedly");
+                    throw Failures.noResponse("the queue entry was lost repeatedly");
                 }
                 until = limit.isOver() ? end.plus(settings.callTimeout()).part(settings.callTimeout()) : limit;
             }

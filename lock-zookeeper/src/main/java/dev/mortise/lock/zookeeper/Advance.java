@@ -65,7 +65,7 @@ final class Advance {
             throw settings.failed(call, by.name(), e.orEffect(inDoubt));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw settings.failed(call, by.name(), Failures.silence("interrupted"));
+            throw settings.failed(call, by.name(), Failures.noResponse("interrupted"));
         }
     }
 
@@ -73,45 +73,45 @@ final class Advance {
     @SuppressWarnings("NullableOptional") // Empty is a valid result in the SPI.
     private @Nullable OptionalLong attempt(Session session, Deadline limit) throws StoreFailure, InterruptedException {
         CompletableFuture<Reply> sync = session.sync(path);
-        Reply read = sessions.answer(session, session.read(path), limit);
-        if (!read.isAnswer() || !sessions.answer(session, sync, limit).isAnswer()) {
+        Reply read = sessions.awaitReply(session, session.read(path), limit);
+        if (!read.isResponse() || !sessions.awaitReply(session, sync, limit).isResponse()) {
             return null;
         }
         long mark = 0;
-        if (read.isFine()) {
+        if (read.isOk()) {
             Matcher data = parse(read.data());
             if (data.group(2).equals(by.owner())) {
                 return OptionalLong.empty();
             }
             mark = Long.parseLong(data.group(1));
         } else if (!read.is(Code.NONODE)) {
-            throw Failures.answered(read.code(), path);
+            throw Failures.ofCode(read.code(), path);
         }
         if (mark > from) {
             return OptionalLong.of(mark);
         }
-        return write(session, read.isFine() ? read.stat() : null, limit) ? OptionalLong.empty() : null;
+        return write(session, read.isOk() ? read.stat() : null, limit) ? OptionalLong.empty() : null;
     }
 
     private boolean write(Session session, @Nullable Stat existing, Deadline limit)
             throws StoreFailure, InterruptedException {
         byte[] data = (to + " " + by.owner()).getBytes(StandardCharsets.UTF_8);
-        Reply reply = sessions.answer(
+        Reply reply = sessions.awaitReply(
                 session,
-                existing == null ? session.createRoot(path, data) : session.write(path, data, existing.getVersion()),
+                existing == null ? session.createPersistent(path, data) : session.write(path, data, existing.getVersion()),
                 limit);
-        if (!reply.isAnswer()) {
+        if (!reply.isResponse()) {
             inDoubt = true;
             if (from == Long.MAX_VALUE) {
                 // A second reset could undo an advance that followed the first.
-                throw Failures.answered(reply.code(), path);
+                throw Failures.ofCode(reply.code(), path);
             }
         } else if (reply.is(Code.NONODE)) {
             Reply unused = new RootNode(settings.paths(), "").ensure(session, limit);
-        } else if (!reply.isFine() && !reply.is(Code.BADVERSION) && !reply.is(Code.NODEEXISTS)) {
-            throw Failures.answered(reply.code(), path);
+        } else if (!reply.isOk() && !reply.is(Code.BADVERSION) && !reply.is(Code.NODEEXISTS)) {
+            throw Failures.ofCode(reply.code(), path);
         }
-        return reply.isFine();
+        return reply.isOk();
     }
 
     private Matcher parse(String data) throws StoreFailure {

@@ -37,20 +37,20 @@ final class ClaimState {
     private boolean waiting;
 
     /** What the claim is waiting for; null while it is not waiting. */
-    private @Nullable Turn turn;
+    private @Nullable Wait currentWait;
 
     /** This client's last delete of a node that this claim may have been waiting for. */
-    private @Nullable Passed passed;
+    private @Nullable LocalDelete localDelete;
 
     /**
      * The node that this claim waits for.
      *
-     * @param come completed when the node may be gone
+     * @param ready completed when the node may be gone
      */
-    private record Turn(String node, CompletableFuture<Void> come) {}
+    private record Wait(String node, CompletableFuture<Void> ready) {}
 
     /** The delete of a node, and the listing of the queue that was sent after it. */
-    record Passed(String node, CompletableFuture<Reply> delete, CompletableFuture<Reply> list) {}
+    record LocalDelete(String node, CompletableFuture<Reply> delete, CompletableFuture<Reply> list) {}
 
     /** Whether the claim is released or expired, and so must be deleted. */
     private boolean over;
@@ -142,7 +142,7 @@ final class ClaimState {
     synchronized void endAcquire(boolean answered, long removeAt) {
         busy = false;
         waiting = false;
-        passed = null;
+        localDelete = null;
         if (!answered && !hasEnd) {
             endsAt(removeAt);
         }
@@ -170,7 +170,7 @@ final class ClaimState {
         removed = false;
         unanswered = false;
         hasEnd = false;
-        passed = null;
+        localDelete = null;
     }
 
     synchronized void setNode(String path) {
@@ -186,43 +186,43 @@ final class ClaimState {
         return token == czxid;
     }
 
-    synchronized void startWaiting(String before, CompletableFuture<Void> come) {
+    synchronized void startWaiting(String before, CompletableFuture<Void> ready) {
         waiting = true;
-        turn = new Turn(before, come);
-        if (passed != null && passed.node().equals(before)) {
-            come.complete(null);
+        currentWait = new Wait(before, ready);
+        if (localDelete != null && localDelete.node().equals(before)) {
+            ready.complete(null);
         }
     }
 
     synchronized void stopWaiting() {
         waiting = false;
-        turn = null;
+        currentWait = null;
     }
 
     /** Deletes another local claim's node. On a shared session it also reads the queue, which saves this waiter a round trip. */
-    synchronized CompletableFuture<Reply> deletePredecessor(Session its, String itsPath) {
-        CompletableFuture<Reply> delete = its.delete(itsPath);
+    synchronized CompletableFuture<Reply> deletePredecessor(Session predecessorSession, String predecessorPath) {
+        CompletableFuture<Reply> delete = predecessorSession.delete(predecessorPath);
         // This claim's create was sent when it joined the session, so the listing includes its node.
-        if (session == its && busy && !over) {
-            String node = StoredLayout.last(itsPath);
-            CompletableFuture<Reply> list = its.children(container);
-            passed = new Passed(node, delete, list);
-            Turn awaited = turn;
+        if (session == predecessorSession && busy && !over) {
+            String node = StoredLayout.last(predecessorPath);
+            CompletableFuture<Reply> list = predecessorSession.children(container);
+            localDelete = new LocalDelete(node, delete, list);
+            Wait awaited = currentWait;
             if (awaited != null && awaited.node().equals(node)) {
                 CompletableFuture<Reply> unused =
-                        list.whenComplete((reply, failure) -> awaited.come().complete(null));
+                        list.whenComplete((reply, failure) -> awaited.ready().complete(null));
             }
         }
         return delete;
     }
 
     /** Consumes the result of {@link #deletePredecessor}, if it deleted this node. */
-    synchronized @Nullable Passed takePassed(String node) {
-        Passed result = passed;
+    synchronized @Nullable LocalDelete takeLocalDelete(String node) {
+        LocalDelete result = localDelete;
         if (result == null || !result.node().equals(node)) {
             return null;
         }
-        passed = null;
+        localDelete = null;
         return result;
     }
 

@@ -13,7 +13,7 @@ final class Claims {
     private final Map<String, ClaimState> entries = new ConcurrentHashMap<>();
 
     /** The latest local acquire for each container. */
-    private final Map<String, ClaimState> asking = new ConcurrentHashMap<>();
+    private final Map<String, ClaimState> acquiring = new ConcurrentHashMap<>();
 
     private final Settings settings;
 
@@ -28,7 +28,7 @@ final class Claims {
 
     @Nullable
     ClaimState acquiring(String container) {
-        return asking.get(container);
+        return acquiring.get(container);
     }
 
     Collection<ClaimState> all() {
@@ -46,15 +46,15 @@ final class Claims {
             }
             state = known;
         }
-        asking.put(state.container(), state);
+        acquiring.put(state.container(), state);
         return state;
     }
 
     /** Ends an acquire. A node that a failed acquire leaves behind is deleted within one lease. */
-    void endAcquire(ClaimState state, long lease, boolean fine) {
-        asking.remove(state.container(), state);
+    void endAcquire(ClaimState state, long lease, boolean succeeded) {
+        acquiring.remove(state.container(), state);
         synchronized (state) {
-            state.endAcquire(fine, settings.context().nanoTime() + lease);
+            state.endAcquire(succeeded, settings.context().nanoTime() + lease);
             if (state.session() == null || entries.get(state.claim().owner()) != state) {
                 drop(state);
             }

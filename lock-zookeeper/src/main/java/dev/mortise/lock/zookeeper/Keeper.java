@@ -31,16 +31,16 @@ final class Keeper {
         one.setRemoveOnCancelPolicy(true);
         keeper = one;
         long each = Math.max(5_000_000, Math.min(settings.shortest() / 10, 100_000_000));
-        Object unused = keeper.scheduleWithFixedDelay(this::tend, each, each, TimeUnit.NANOSECONDS);
+        Object unused = keeper.scheduleWithFixedDelay(this::maintain, each, each, TimeUnit.NANOSECONDS);
     }
 
     /** Deletes expired claims, keeps waiters' sessions proved, and closes unused sessions. */
-    private void tend() {
+    private void maintain() {
         try {
             long now = settings.context().nanoTime();
             Map<Session, ClaimState> waiting = new HashMap<>();
             for (ClaimState state : claims.all()) {
-                tend(state, now, waiting);
+                maintain(state, now, waiting);
             }
             waiting.forEach((session, state) -> {
                 String path = state.path();
@@ -48,13 +48,13 @@ final class Keeper {
                     session.keepAlive(path, state.data(), now);
                 }
             });
-            sessions.tend(now);
+            sessions.maintain(now);
         } catch (RuntimeException e) {
             LOG.log(Level.WARNING, settings.store() + ": session maintenance failed; retrying", e);
         }
     }
 
-    private void tend(ClaimState state, long now, Map<Session, ClaimState> waiting) {
+    private void maintain(ClaimState state, long now, Map<Session, ClaimState> waiting) {
         synchronized (state) {
             Session session = state.session();
             if (session != null && session.state().isExpired() && !state.isBusy()) {

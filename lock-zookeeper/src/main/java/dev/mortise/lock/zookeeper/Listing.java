@@ -55,7 +55,7 @@ final class Listing {
             throw e.withoutEffect().toException(settings.store(), "list the locks");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw Failures.silence("interrupted").withoutEffect().toException(settings.store(), "list the locks");
+            throw Failures.noResponse("interrupted").withoutEffect().toException(settings.store(), "list the locks");
         } finally {
             own.close();
         }
@@ -71,8 +71,8 @@ final class Listing {
     private List<String> names(String prefix) throws StoreFailure, InterruptedException {
         String root = settings.paths().root();
         Deadline limit = Deadline.after(settings.callTimeout());
-        Reply synced = sessions.again(session, () -> session.sync(root), limit);
-        Reply reply = synced.isAnswer() ? sessions.answer(session, session.children(root), limit) : synced;
+        Reply synced = sessions.sendWithRetries(session, () -> session.sync(root), limit);
+        Reply reply = synced.isResponse() ? sessions.awaitReply(session, session.children(root), limit) : synced;
         if (reply.is(Code.CONNECTIONLOSS)) {
             throw StoreFailure.temporary(
                     "the connection broke while the children of " + root + " were read",
@@ -100,7 +100,7 @@ final class Listing {
         pipeline(firsts, session::read).forEach((name, node) -> {
             Stat stat = node.stat();
             String path = firsts.get(name);
-            if (node.isFine() && stat != null && path != null && found.size() < limit) {
+            if (node.isOk() && stat != null && path != null && found.size() < limit) {
                 found.put(name, holder(StoredLayout.last(path), stat, node.data()));
             }
         });
@@ -114,9 +114,9 @@ final class Listing {
         Map<String, Reply> replies = new LinkedHashMap<>();
         for (Map.Entry<String, String> each : paths.entrySet()) {
             Deadline limit = Deadline.after(settings.callTimeout());
-            Reply reply = sessions.answer(session, sent.get(replies.size()), limit);
-            if (reply.isToBeSentAgain()) {
-                reply = sessions.again(session, () -> request.apply(each.getValue()), limit);
+            Reply reply = sessions.awaitReply(session, sent.get(replies.size()), limit);
+            if (reply.isRetryable()) {
+                reply = sessions.sendWithRetries(session, () -> request.apply(each.getValue()), limit);
             }
             replies.put(each.getKey(), checked(reply, each.getValue()));
         }
@@ -125,8 +125,8 @@ final class Listing {
 
     /** Throws for any error except {@code NONODE}, because a node may be deleted at any time. */
     private static Reply checked(Reply reply, String path) throws StoreFailure {
-        if (!reply.isFine() && !reply.is(Code.NONODE)) {
-            throw Failures.answered(reply.code(), path);
+        if (!reply.isOk() && !reply.is(Code.NONODE)) {
+            throw Failures.ofCode(reply.code(), path);
         }
         return reply;
     }

@@ -21,15 +21,15 @@ final class Predecessors implements Watcher {
     /**
      * Up to this many nodes ahead are all watched. With more, only the nearest is, so that a release wakes few waiters.
      */
-    static final int FEW = 3;
+    static final int MAX_WATCHED = 3;
 
-    /** Completes when the watched nodes or the claim's own node are gone. The waiter then checks {@link #isSure}. */
-    final CompletableFuture<Void> come = new CompletableFuture<>();
+    /** Completes when the watched nodes or the claim's own node are gone. The waiter then checks {@link #isCertainlyFirst}. */
+    final CompletableFuture<Void> ready = new CompletableFuture<>();
 
     private final String own;
     private final List<String> paths;
     private final Set<String> left;
-    private boolean doubt;
+    private boolean uncertain;
 
     /**
      * Creates the tracker without setting any watch.
@@ -42,12 +42,12 @@ final class Predecessors implements Watcher {
         this.own = own;
         this.paths = List.copyOf(paths);
         left = new HashSet<>(paths);
-        doubt = !all;
+        uncertain = !all;
     }
 
     /** Returns the paths to watch, in the order in which the watches must be set. */
     List<String> watched() {
-        if (doubt) {
+        if (uncertain) {
             return paths;
         }
         List<String> all = new ArrayList<>();
@@ -61,32 +61,32 @@ final class Predecessors implements Watcher {
         if (event.getType() == Event.EventType.None) {
             // A change of the connection deletes no node, and the client restores the watches, but the order of events
             // is no longer certain.
-            doubt();
+            setUncertain();
         } else {
             gone(event.getPath());
         }
     }
 
-    synchronized void doubt() {
-        doubt = true;
+    synchronized void setUncertain() {
+        uncertain = true;
     }
 
     void gone(String path) {
         boolean over;
         synchronized (this) {
             left.remove(path);
-            doubt |= path.equals(own);
+            uncertain |= path.equals(own);
             over = left.isEmpty() || path.equals(own);
         }
         if (over) {
-            come.complete(null);
+            ready.complete(null);
         }
     }
 
     /** A read found the node gone. If no event has reported that, one was lost, and others may have been. */
     void missing(String path) {
         synchronized (this) {
-            doubt |= left.contains(path);
+            uncertain |= left.contains(path);
         }
         gone(path);
     }
@@ -97,7 +97,7 @@ final class Predecessors implements Watcher {
     }
 
     /** Whether the claim's node is certainly first. */
-    synchronized boolean isSure() {
-        return !doubt && left.isEmpty();
+    synchronized boolean isCertainlyFirst() {
+        return !uncertain && left.isEmpty();
     }
 }

@@ -34,8 +34,8 @@ final class Probe {
                     Deadline until = last ? limit : Deadline.after(TimeUnit.MILLISECONDS.toNanos(asked));
                     if (!until.get(first.state().opened())) {
                         throw first.state().isRefused()
-                                ? Failures.answered(Code.AUTHFAILED.intValue(), paths.root())
-                                : Failures.silence("the session ended at once");
+                                ? Failures.ofCode(Code.AUTHFAILED.intValue(), paths.root())
+                                : Failures.noResponse("the session ended at once");
                     }
                     Duration shortest = Duration.ofNanos(first.proof().timeout());
                     Reply root = new RootNode(paths, chroot).ensure(first, limit);
@@ -49,9 +49,9 @@ final class Probe {
                         }
                         continue;
                     }
-                    throw Failures.silence(
+                    throw Failures.noResponse(
                             "no session within " + context.callTimeout().toMillis() + " ms ("
-                                    + connector.whyNot((int)
+                                    + connector.diagnose((int)
                                             Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
                 } finally {
                     if (first.state().opened().isDone()) {

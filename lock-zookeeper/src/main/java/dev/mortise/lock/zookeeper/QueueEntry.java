@@ -47,7 +47,7 @@ final class QueueEntry {
         return queue;
     }
 
-    boolean takePlace(Deadline until) throws StoreFailure, InterruptedException {
+    boolean join(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(lease, state.pathBytes(), until);
         CompletableFuture<Reply> create;
         CompletableFuture<Reply> list;
@@ -56,20 +56,20 @@ final class QueueEntry {
             create = session.create(state.prefix(), state.data());
             list = session.children(state.container());
         }
-        Reply made = sessions.answer(session, create, until);
+        Reply made = sessions.awaitReply(session, create, until);
         for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
             if (i > 100 || until.isOver()) {
-                throw Failures.answered(made.code(), state.container());
+                throw Failures.ofCode(made.code(), state.container());
             }
             if (made.is(Code.NONODE)) {
-                made = sessions.answer(
-                        session, session.createBoth(state.container(), state.prefix(), state.data()), until);
+                made = sessions.awaitReply(
+                        session, session.createWithContainer(state.container(), state.prefix(), state.data()), until);
                 if (made.is(Code.NONODE)) {
                     Reply root = new RootNode(settings.paths(), "").ensure(session, until);
-                    made = root.isFine() ? made : root;
+                    made = root.isOk() ? made : root;
                 }
             } else {
-                made = sessions.answer(session, session.create(state.prefix(), state.data()), until);
+                made = sessions.awaitReply(session, session.create(state.prefix(), state.data()), until);
             }
             list = session.children(state.container());
         }
@@ -77,20 +77,20 @@ final class QueueEntry {
             sessions.requireOpen();
             return false; // The node ended with its session, or was never created.
         }
-        if (made.isToBeSentAgain()) {
+        if (made.isRetryable()) {
             // The node may exist, so look for it instead of creating a second one.
             return find(session, until) && confirm(session, until);
         }
         String path = made.path();
-        if (!made.isFine() || path == null) {
-            throw Failures.answered(made.code(), state.container());
+        if (!made.isOk() || path == null) {
+            throw Failures.ofCode(made.code(), state.container());
         }
         sent = made.sent();
         state.setNode(path);
         Stat stat = made.stat();
         if (stat == null) {
-            Reply read = sessions.again(session, () -> session.exists(path), until);
-            if (!read.isFine()) {
+            Reply read = sessions.sendWithRetries(session, () -> session.exists(path), until);
+            if (!read.isOk()) {
                 return false;
             }
             stat = read.stat();
@@ -99,15 +99,15 @@ final class QueueEntry {
             return false;
         }
         state.confirmToken(stat == null ? 0 : stat.getCzxid());
-        Reply children = sessions.answer(session, list, until);
-        if (children.isToBeSentAgain()) {
-            children = sessions.again(session, () -> session.children(state.container()), until);
+        Reply children = sessions.awaitReply(session, list, until);
+        if (children.isRetryable()) {
+            children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
         }
         return updateQueue(children);
     }
 
     /** Whether the node from an earlier acquire by the same owner still exists. */
-    boolean placeKept() throws StoreFailure, InterruptedException {
+    boolean hasEarlierNode() throws StoreFailure, InterruptedException {
         Session session = state.session();
         if (session == null || session.state().isDead()) {
             return false;
@@ -128,9 +128,9 @@ final class QueueEntry {
         String mine = StoredLayout.last(state.prefix());
         while (true) {
             CompletableFuture<Reply> sync = session.sync(state.container());
-            Reply list = sessions.answer(session, session.children(state.container()), until);
-            Reply synced = sessions.answer(session, sync, until);
-            if (list.isToBeSentAgain() || synced.isToBeSentAgain()) {
+            Reply list = sessions.awaitReply(session, session.children(state.container()), until);
+            Reply synced = sessions.awaitReply(session, sync, until);
+            if (list.isRetryable() || synced.isRetryable()) {
                 sessions.waitForConnection(session, until);
                 continue;
             }
@@ -157,9 +157,9 @@ final class QueueEntry {
         while (true) {
             CompletableFuture<Reply> write = session.write(path, state.data());
             CompletableFuture<Reply> list = session.children(state.container());
-            Reply written = sessions.answer(session, write, until);
-            Reply children = sessions.answer(session, list, until);
-            if (written.isToBeSentAgain() || children.isToBeSentAgain()) {
+            Reply written = sessions.awaitReply(session, write, until);
+            Reply children = sessions.awaitReply(session, list, until);
+            if (written.isRetryable() || children.isRetryable()) {
                 sessions.waitForConnection(session, until);
                 continue;
             }
@@ -167,8 +167,8 @@ final class QueueEntry {
                 return false;
             }
             Stat stat = written.stat();
-            if (!written.isFine()) {
-                throw Failures.answered(written.code(), path);
+            if (!written.isOk()) {
+                throw Failures.ofCode(written.code(), path);
             }
             if (stat == null || !isOurs(session, stat) || !state.confirmToken(stat.getCzxid())) {
                 return false;
@@ -182,9 +182,9 @@ final class QueueEntry {
      * Lists the queue without a write. A stale listing is safe, because nodes ahead can only disappear. Returns false
      * if the container or the session is gone.
      */
-    boolean look(Session session, Deadline until) throws StoreFailure, InterruptedException {
+    boolean readQueue(Session session, Deadline until) throws StoreFailure, InterruptedException {
         long asked = settings.context().nanoTime();
-        Reply children = sessions.again(session, () -> session.children(state.container()), until);
+        Reply children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
         sent = asked;
         return updateQueue(children);
     }
@@ -198,16 +198,16 @@ final class QueueEntry {
      * Uses the listing from a local delete of the preceding node. That delete ran on the same session, so it also
      * proves the session alive. Returns false if there is no such listing.
      */
-    boolean isPassed(Session session, String before) throws InterruptedException {
-        ClaimState.Passed passed = state.takePassed(before);
-        if (passed == null) {
+    boolean useLocalDelete(Session session, String before) throws InterruptedException {
+        ClaimState.LocalDelete localDelete = state.takeLocalDelete(before);
+        if (localDelete == null) {
             return false;
         }
         Deadline until = Deadline.after(settings.callTimeout());
         try {
-            Reply delete = until.get(passed.delete());
-            Reply list = until.get(passed.list());
-            if (!delete.isFine() || !list.isFine() || session != state.session()) {
+            Reply delete = until.get(localDelete.delete());
+            Reply list = until.get(localDelete.list());
+            if (!delete.isOk() || !list.isOk() || session != state.session()) {
                 return false;
             }
             sent = Nanos.later(sent, delete.sent());
@@ -219,7 +219,7 @@ final class QueueEntry {
     }
 
     /** The watches have shown that this node is first, so the queue need not be read. */
-    void knownFirst(String own) {
+    void assumeFirst(String own) {
         sent = settings.context().nanoTime();
         queue = List.of(own);
     }
@@ -238,8 +238,8 @@ final class QueueEntry {
         if (children.is(Code.NONODE) || children.is(Code.SESSIONEXPIRED)) {
             return false;
         }
-        if (!children.isFine()) {
-            throw Failures.answered(children.code(), state.container());
+        if (!children.isOk()) {
+            throw Failures.ofCode(children.code(), state.container());
         }
         queue = children.children();
         return true;

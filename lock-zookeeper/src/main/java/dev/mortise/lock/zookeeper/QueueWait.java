@@ -76,14 +76,14 @@ final class QueueWait {
             }
             long number = StoredLayout.number(own);
             if (number < 0 || number >= settings.lastNumber()) {
-                return numbersAreUsedUp(session);
+                return restartSequence(session);
             }
             List<String> ahead = StoredLayout.before(number, entry.queue());
             if (ahead.isEmpty()) {
                 return Attempt.granted(entry.granted(session));
             }
             String before = ahead.get(ahead.size() - 1);
-            if (entry.isPassed(session, before)) {
+            if (entry.useLocalDelete(session, before)) {
                 continue;
             }
             if (end.isOver()) {
@@ -91,7 +91,7 @@ final class QueueWait {
             }
             // If the predecessor belongs to this client, its release lists the queue, so one watch is enough.
             boolean all =
-                    ahead.size() <= Predecessors.FEW && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
+                    ahead.size() <= Predecessors.MAX_WATCHED && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
             Predecessors watched = new Predecessors(
                     path,
                     (all ? ahead : List.of(before))
@@ -99,18 +99,18 @@ final class QueueWait {
                                     .map(name -> state.container() + "/" + name)
                                     .toList(),
                     all);
-            if (!awaitTurn(session, watched, before)) {
+            if (!awaitPredecessors(session, watched, before)) {
                 return session.state().isDead() ? null : refused();
             }
-            if (watched.isSure() && entry.isProven(session)) {
-                entry.knownFirst(own);
+            if (watched.isCertainlyFirst() && entry.isProven(session)) {
+                entry.assumeFirst(own);
                 continue;
             }
-            if (entry.isPassed(session, before)) {
+            if (entry.useLocalDelete(session, before)) {
                 continue;
             }
             Deadline until = end.plus(settings.callTimeout()).part(settings.callTimeout());
-            if (!(entry.isProven(session) ? entry.look(session, until) : entry.confirm(session, until))) {
+            if (!(entry.isProven(session) ? entry.readQueue(session, until) : entry.confirm(session, until))) {
                 return null;
             }
         }
@@ -118,14 +118,14 @@ final class QueueWait {
 
     /** A refusal may be returned only after the node is deleted. */
     private Attempt refused() throws StoreFailure, InterruptedException {
-        if (!release.removed(state, end.plus(settings.callTimeout()), true)) {
-            throw Failures.silence("the queue entry could not be removed");
+        if (!release.removeWithRetries(state, end.plus(settings.callTimeout()), true)) {
+            throw Failures.noResponse("the queue entry could not be removed");
         }
         return Attempt.held(PAUSE);
     }
 
     /** Returns true when the nodes ahead may be gone, and false at the end of the patience or of the session. */
-    private boolean awaitTurn(Session session, Predecessors ahead, String before)
+    private boolean awaitPredecessors(Session session, Predecessors ahead, String before)
             throws StoreFailure, InterruptedException {
         boolean watched = false;
         long connection = session.state().connection();
@@ -138,31 +138,31 @@ final class QueueWait {
                 }
                 if (session.state().disconnectedFor()
                         > Nanos.of(settings.context().outageTolerance())) {
-                    throw Failures.silence("no connection to a server");
+                    throw Failures.noResponse("no connection to a server");
                 }
                 if (!watched) {
                     watched = watch(session, ahead);
                     if (!watched) {
-                        ahead.doubt();
+                        ahead.setUncertain();
                         if (!session.state().isDead()) {
                             sessions.waitForConnection(session, watchLimit);
                         }
                         continue;
                     }
-                    state.startWaiting(before, ahead.come);
+                    state.startWaiting(before, ahead.ready);
                 }
                 long left = end.left();
                 if (left <= 0) {
-                    return ahead.come.isDone();
+                    return ahead.ready.isDone();
                 }
                 if (session.state().connection() != connection) {
                     // The client may be configured not to restore its watches.
-                    ahead.doubt();
+                    ahead.setUncertain();
                     return true;
                 }
                 if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
-                        && settings.context().nanoTime() - session.state().lastAnswer() > settings.callTimeout()) {
-                    throw Failures.silence("no response for longer than the session timeout");
+                        && settings.context().nanoTime() - session.state().lastResponse() > settings.callTimeout()) {
+                    throw Failures.noResponse("no response for longer than the session timeout");
                 }
                 if (nextCheck.isOver()) {
                     nextCheck = Deadline.after(CHECK_INTERVAL);
@@ -170,7 +170,7 @@ final class QueueWait {
                 }
                 try {
                     // Wake up regularly to check the session.
-                    ahead.come.get(
+                    ahead.ready.get(
                             Math.min(left, Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLease() / 4))),
                             TimeUnit.NANOSECONDS);
                     return true;
@@ -182,8 +182,8 @@ final class QueueWait {
             }
         } finally {
             state.stopWaiting();
-            if (watched && !ahead.come.isDone()) {
-                ahead.left().forEach(path -> session.forget(path, ahead));
+            if (watched && !ahead.ready.isDone()) {
+                ahead.left().forEach(path -> session.removeWatch(path, ahead));
             }
         }
     }
@@ -194,7 +194,7 @@ final class QueueWait {
             Object unused = session.exists(path).thenAccept(reply -> {
                 if (reply.is(Code.NONODE)) {
                     ahead.missing(path);
-                    session.forget(path, ahead);
+                    session.removeWatch(path, ahead);
                 }
             });
         }
@@ -208,21 +208,21 @@ final class QueueWait {
             asked.put(path, session.watch(path, ahead));
         }
         for (Map.Entry<String, CompletableFuture<Reply>> each : asked.entrySet()) {
-            Reply there = sessions.answer(session, each.getValue(), watchLimit);
+            Reply there = sessions.awaitReply(session, each.getValue(), watchLimit);
             if (there.is(Code.NONODE)) {
                 ahead.gone(each.getKey());
-            } else if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
+            } else if (there.isRetryable() || there.is(Code.SESSIONEXPIRED)) {
                 return false;
-            } else if (!there.isFine()) {
-                throw Failures.answered(there.code(), each.getKey());
+            } else if (!there.isOk()) {
+                throw Failures.ofCode(there.code(), each.getKey());
             } else {
-                tellOfStranger(each.getKey(), there.stat());
+                warnIfPersistent(each.getKey(), there.stat());
             }
         }
         return true;
     }
 
-    private void tellOfStranger(String path, @Nullable Stat stat) {
+    private void warnIfPersistent(String path, @Nullable Stat stat) {
         if (stat != null && stat.getEphemeralOwner() == 0) {
             LOG.log(
                     Level.WARNING,
@@ -235,13 +235,13 @@ final class QueueWait {
      * Near 2^31 the sequence overflows, so the container must be recreated. It empties, because no claim with such a
      * number is granted.
      */
-    private @Nullable Attempt numbersAreUsedUp(Session session) throws StoreFailure, InterruptedException {
-        if (!release.removed(state, Deadline.after(settings.callTimeout()), false)) {
-            throw Failures.silence("the queue entry could not be removed");
+    private @Nullable Attempt restartSequence(Session session) throws StoreFailure, InterruptedException {
+        if (!release.removeWithRetries(state, Deadline.after(settings.callTimeout()), false)) {
+            throw Failures.noResponse("the queue entry could not be removed");
         }
         Reply reply =
-                sessions.answer(session, session.delete(state.container()), Deadline.after(settings.callTimeout()));
-        if (reply.isFine() || reply.is(Code.NONODE)) {
+                sessions.awaitReply(session, session.delete(state.container()), Deadline.after(settings.callTimeout()));
+        if (reply.isOk() || reply.is(Code.NONODE)) {
             return null;
         }
         long left = end.left();

@@ -48,7 +48,7 @@ final class Release {
         boolean live = state.markOver();
         Deadline limit = Deadline.after(settings.callTimeout());
         boolean interrupted = false;
-        StoreFailure trouble = null;
+        StoreFailure failure = null;
         try {
             while (true) {
                 try {
@@ -64,14 +64,14 @@ final class Release {
                         }
                     }
                     if (removal == null || limit.isOver()) {
-                        trouble = Failures.silence("no answer in time");
+                        failure = Failures.noResponse("no answer in time");
                         break;
                     }
-                    again(state, removal, limit);
+                    awaitRetry(state, removal, limit);
                 } catch (InterruptedException e) {
                     interrupted = true; // Keep trying: the release still ends within the call timeout.
                 } catch (StoreFailure e) {
-                    trouble = e;
+                    failure = e;
                     break;
                 }
             }
@@ -81,7 +81,7 @@ final class Release {
             }
         }
         // The keeper retries until the delete is acknowledged.
-        throw settings.failed("release", claim.name(), trouble);
+        throw settings.failed("release", claim.name(), failure);
     }
 
     /** Deletes the node of an interrupted acquire, within the call timeout. */
@@ -90,7 +90,7 @@ final class Release {
         Deadline limit = Deadline.after(settings.callTimeout());
         state.markOver();
         try {
-            if (removed(state, limit, true)) {
+            if (removeWithRetries(state, limit, true)) {
                 return;
             }
         } catch (StoreFailure e) {
@@ -105,7 +105,7 @@ final class Release {
     }
 
     /** Retries the delete until the deadline. Returns whether the claim certainly has no node left. */
-    boolean removed(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
+    boolean removeWithRetries(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
         while (true) {
             Removal removal = tryToRemove(state, limit);
             if (removal != null && removal.known) {
@@ -117,7 +117,7 @@ final class Release {
             if (removal == null || limit.isOver()) {
                 return false;
             }
-            again(state, removal, limit);
+            awaitRetry(state, removal, limit);
         }
     }
 
@@ -133,13 +133,13 @@ final class Release {
             return limit.get(remove(state));
         } catch (TimeoutException e) {
             if (session != null) {
-                session.state().kick(asked);
+                session.state().dropConnection(asked);
             }
             return null;
         }
     }
 
-    private void again(ClaimState state, Removal removal, Deadline limit) throws StoreFailure, InterruptedException {
+    private void awaitRetry(ClaimState state, Removal removal, Deadline limit) throws StoreFailure, InterruptedException {
         Session session = state.session();
         Code code = Code.get(removal.code);
         boolean broken = code == Code.CONNECTIONLOSS
@@ -147,7 +147,7 @@ final class Release {
                 || code == Code.SESSIONMOVED
                 || code == Code.OPERATIONTIMEOUT;
         if (!broken) {
-            throw Failures.answered(removal.code, Objects.requireNonNullElse(state.path(), state.container()));
+            throw Failures.ofCode(removal.code, Objects.requireNonNullElse(state.path(), state.container()));
         }
         sessions.requireOpen();
         if (session != null) {
@@ -198,19 +198,19 @@ final class Release {
     }
 
     private static Removal removal(Reply reply, Session session) {
-        boolean known = reply.isFine()
+        boolean known = reply.isOk()
                 || reply.is(Code.NONODE)
                 || (reply.is(Code.SESSIONEXPIRED) && session.state().isExpired());
-        return new Removal(known, reply.isFine(), reply.code());
+        return new Removal(known, reply.isOk(), reply.code());
     }
 
     private CompletableFuture<Removal> removeByName(ClaimState state, Session session) {
         String mine = StoredLayout.last(state.prefix());
         CompletableFuture<Reply> sync = session.sync(state.container());
         CompletableFuture<Reply> list = session.children(state.container());
-        return sync.thenCombine(list, (synced, children) -> synced.isToBeSentAgain() ? synced : children)
+        return sync.thenCombine(list, (synced, children) -> synced.isRetryable() ? synced : children)
                 .thenCompose(children -> {
-                    if (!children.isFine()) {
+                    if (!children.isOk()) {
                         return CompletableFuture.completedFuture(removal(children, session));
                     }
                     CompletableFuture<Removal> all =

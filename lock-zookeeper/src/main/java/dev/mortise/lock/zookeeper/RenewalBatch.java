@@ -79,7 +79,7 @@ final class RenewalBatch {
                     "renew",
                     grants.iterator().next().name()
                             + (grants.size() > 1 ? " and " + (grants.size() - 1) + " others" : ""),
-                    Failures.silence("no answer in time"));
+                    Failures.noResponse("no answer in time"));
         }
         return Renewal.of(live, ended);
     }
@@ -119,19 +119,19 @@ final class RenewalBatch {
                 Reply first;
                 try {
                     first = limit.get(replies.get(0));
-                    if (first.isFine() && isOf(states.get(0), first.stat())) {
-                        judge(first, limit, live, ended);
+                    if (first.isOk() && isOf(states.get(0), first.stat())) {
+                        collectResults(first, limit, live, ended);
                         return;
                     }
                 } catch (TimeoutException e) {
-                    session.state().kick(asked);
+                    session.state().dropConnection(asked);
                     return;
                 }
-                if (first.isFine() || first.is(Code.NONODE)) {
+                if (first.isOk() || first.is(Code.NONODE)) {
                     // The first node is gone, so the next one gets the write.
                     claims.drop(states.remove(0));
                     ended.add(grants.remove(0));
-                } else if (first.isToBeSentAgain() && limit.left() > 0) {
+                } else if (first.isRetryable() && limit.left() > 0) {
                     session.state().awaitConnected(Math.min(limit.left(), 100_000_000));
                 } else if (!first.is(Code.SESSIONEXPIRED) || !session.state().isExpired()) {
                     return;
@@ -142,7 +142,7 @@ final class RenewalBatch {
             }
         }
 
-        private void judge(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
+        private void collectResults(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
                 throws InterruptedException {
             long length = session.grantedLease();
             long since = session.proof().promise(write.sent(), length);
@@ -155,8 +155,8 @@ final class RenewalBatch {
                 } catch (TimeoutException e) {
                     return;
                 }
-                boolean there = reply.isFine() && isOf(state, reply.stat());
-                if (!there && !reply.isFine() && !reply.is(Code.NONODE)) {
+                boolean there = reply.isOk() && isOf(state, reply.stat());
+                if (!there && !reply.isOk() && !reply.is(Code.NONODE)) {
                     continue;
                 }
                 synchronized (state) {

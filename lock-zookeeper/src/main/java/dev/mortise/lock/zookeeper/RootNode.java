@@ -30,8 +30,8 @@ final class RootNode {
     Reply ensure(Session session, Deadline limit) throws StoreFailure, InterruptedException {
         byte[] format = StoredLayout.FORMAT.getBytes(StandardCharsets.US_ASCII);
         while (true) {
-            Reply root = answer(session.read(paths.root()), limit);
-            if (root.isFine()) {
+            Reply root = awaitReply(session.read(paths.root()), limit);
+            if (root.isOk()) {
                 String found = root.data();
                 if (!found.equals(StoredLayout.FORMAT)) {
                     throw new StoreFailure(
@@ -52,10 +52,10 @@ final class RootNode {
                     return root;
                 }
             }
-            if (root.isToBeSentAgain()) {
+            if (root.isRetryable()) {
                 session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
-            } else if (!root.isFine() && !root.is(Code.NODEEXISTS)) {
-                throw Failures.answered(root.code(), paths.root());
+            } else if (!root.isOk() && !root.is(Code.NODEEXISTS)) {
+                throw Failures.ofCode(root.code(), paths.root());
             }
         }
     }
@@ -63,35 +63,35 @@ final class RootNode {
     private Reply make(Session session, byte[] format, Deadline limit) throws StoreFailure, InterruptedException {
         for (int slash = chroot.indexOf('/', 1); !chroot.isEmpty(); slash = chroot.indexOf('/', slash + 1)) {
             String part = slash < 0 ? chroot : chroot.substring(0, slash);
-            Reply there = answer(session.exists(part), limit);
+            Reply there = awaitReply(session.exists(part), limit);
             boolean isThere = !there.is(Code.NONODE);
             if (!isThere) {
-                there = answer(session.createRoot(part, new byte[0]), limit);
+                there = awaitReply(session.createPersistent(part, new byte[0]), limit);
             }
             // NOAUTH from exists() proves that the node exists.
-            if (!there.isFine() && !there.is(Code.NODEEXISTS) && !(there.is(Code.NOAUTH) && isThere)) {
-                if (there.isToBeSentAgain() || there.is(Code.SESSIONEXPIRED)) {
+            if (!there.isOk() && !there.is(Code.NODEEXISTS) && !(there.is(Code.NOAUTH) && isThere)) {
+                if (there.isRetryable() || there.is(Code.SESSIONEXPIRED)) {
                     return there;
                 }
-                throw Failures.answered(there.code(), part);
+                throw Failures.ofCode(there.code(), part);
             }
             if (slash < 0) {
                 break;
             }
         }
-        return answer(session.createRoot(paths.root(), format), limit);
+        return awaitReply(session.createPersistent(paths.root(), format), limit);
     }
 
     private static String cut(String text) {
         return text.length() > 40 ? text.substring(0, 40) + "..." : text;
     }
 
-    private static Reply answer(CompletableFuture<Reply> reply, Deadline limit)
+    private static Reply awaitReply(CompletableFuture<Reply> reply, Deadline limit)
             throws StoreFailure, InterruptedException {
         try {
             return limit.get(reply);
         } catch (TimeoutException e) {
-            throw Failures.silence("no answer in time");
+            throw Failures.noResponse("no answer in time");
         }
     }
 }

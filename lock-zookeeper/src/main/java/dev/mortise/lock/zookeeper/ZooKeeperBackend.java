@@ -167,17 +167,17 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                     CompletableFuture<Reply> sync = session.sync(container);
                     Reply list = limit.get(session.children(container));
                     Reply synced = limit.get(sync);
-                    String first = list.isFine() ? StoredLayout.first(list.children()) : null;
-                    if (list.is(Code.NONODE) || (list.isFine() && first == null)) {
+                    String first = list.isOk() ? StoredLayout.first(list.children()) : null;
+                    if (list.is(Code.NONODE) || (list.isOk() && first == null)) {
                         return Optional.empty();
                     }
                     Reply node = first == null ? list : limit.get(session.read(container + "/" + first));
                     Stat stat = node.stat();
-                    if (first != null && node.isFine() && stat != null) {
+                    if (first != null && node.isOk() && stat != null) {
                         return Optional.of(Listing.holder(first, stat, node.data()));
                     }
-                    if (!node.is(Code.NONODE) && !node.isToBeSentAgain() && !synced.isToBeSentAgain()) {
-                        throw Failures.answered(node.code(), container);
+                    if (!node.is(Code.NONODE) && !node.isRetryable() && !synced.isRetryable()) {
+                        throw Failures.ofCode(node.code(), container);
                     }
                     if (!node.is(Code.NONODE)) {
                         session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
@@ -187,12 +187,12 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
                 session.removeUser(1);
             }
         } catch (TimeoutException e) {
-            throw settings.failed("read the holder of", name, Failures.silence("no answer in time"));
+            throw settings.failed("read the holder of", name, Failures.noResponse("no answer in time"));
         } catch (StoreFailure e) {
             throw settings.failed("read the holder of", name, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw settings.failed("read the holder of", name, Failures.silence("interrupted"));
+            throw settings.failed("read the holder of", name, Failures.noResponse("interrupted"));
         }
     }
 

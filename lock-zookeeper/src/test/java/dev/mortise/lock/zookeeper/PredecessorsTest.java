@@ -17,51 +17,51 @@ class PredecessorsTest {
     }
 
     @Test
-    void whenAllHaveGone() {
+    void firstWhenAllNodesAheadAreDeleted() {
         assertThat(two.watched()).containsExactly("/own", "/a", "/b");
         removed(two, "/b");
-        assertThat(two.come).isNotDone();
-        assertThat(two.isSure()).isFalse();
+        assertThat(two.ready).isNotDone();
+        assertThat(two.isCertainlyFirst()).isFalse();
         two.gone("/a"); // The node was already gone when its watch was set.
-        assertThat(two.come).isDone();
-        assertThat(two.isSure()).isTrue();
+        assertThat(two.ready).isDone();
+        assertThat(two.isCertainlyFirst()).isTrue();
     }
 
     /** The woken waiter may check only after the nodes ahead are gone too, and must still have doubts. */
     @Test
-    void notWithoutItsOwnNode() {
+    void uncertainIfItsOwnNodeIsDeleted() {
         removed(two, "/own");
-        assertThat(two.come).isDone();
+        assertThat(two.ready).isDone();
         removed(two, "/a");
         removed(two, "/b");
-        assertThat(two.isSure()).isFalse();
+        assertThat(two.isCertainlyFirst()).isFalse();
     }
 
     /** After a reconnection, events can arrive in any order. */
     @Test
-    void notWithAnotherConnection() {
+    void uncertainAfterAReconnection() {
         two.process(new WatchedEvent(EventType.None, KeeperState.Disconnected, null));
         removed(two, "/a");
         removed(two, "/b");
-        assertThat(two.come).isDone();
-        assertThat(two.isSure()).isFalse();
+        assertThat(two.ready).isDone();
+        assertThat(two.isCertainlyFirst()).isFalse();
     }
 
     @Test
-    void notWhereMoreAreBefore() {
+    void uncertainIfMoreNodesAreAhead() {
         Predecessors last = new Predecessors("/own", List.of("/b"), false);
         assertThat(last.watched()).containsExactly("/b");
         removed(last, "/b");
-        assertThat(last.come).isDone();
-        assertThat(last.isSure()).isFalse();
+        assertThat(last.ready).isDone();
+        assertThat(last.isCertainlyFirst()).isFalse();
     }
 
     /** The event for the claim's own node may have been lost too. */
     @Test
-    void notAfterALostEvent() {
+    void uncertainAfterALostEvent() {
         two.missing("/a");
         removed(two, "/b");
-        assertThat(two.come).isDone();
-        assertThat(two.isSure()).isFalse();
+        assertThat(two.ready).isDone();
+        assertThat(two.isCertainlyFirst()).isFalse();
     }
 }

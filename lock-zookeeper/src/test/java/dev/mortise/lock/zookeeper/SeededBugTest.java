@@ -29,14 +29,14 @@ class SeededBugTest {
      * clients connect only to followers, because the bug does not show at the leader.
      */
     @Test
-    void renewalsByReads() throws Exception {
-        Seeds.assertFound(() -> LockTck.broken(new Mistaken(), "6.2").keySet());
+    void renewalWithReadsIsDetected() throws Exception {
+        Seeds.assertFound(() -> LockTck.broken(new BuggyStore(), "6.2").keySet());
     }
 
     /** A store whose clients have the bug, with only the fault that exposes it. */
-    private static final class Mistaken implements Store {
-        private final ZooKeeperStore right = ZooKeeperStore.three("syncLimit=50");
-        private final String followers = right.followers();
+    private static final class BuggyStore implements Store {
+        private final ZooKeeperStore correct = ZooKeeperStore.three("syncLimit=50");
+        private final String followers = correct.followers();
 
         @Override
         public LockBackend connect() {
@@ -51,7 +51,7 @@ class SeededBugTest {
                         @Override
                         public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider)
                                 throws IOException {
-                            return new Reads(hosts(), timeoutMillis, watcher, provider);
+                            return new ReadingZooKeeper(hosts(), timeoutMillis, watcher, provider);
                         }
                     },
                     "",
@@ -61,23 +61,23 @@ class SeededBugTest {
 
         @Override
         public void evict(String name) {
-            right.evict(name);
+            correct.evict(name);
         }
 
         @Override
         public Optional<Faults> faults() {
-            return Optional.of(right.faults.only(Fault.MINORITY_CUT_OFF));
+            return Optional.of(correct.faults.only(Fault.MINORITY_CUT_OFF));
         }
 
         @Override
         public void close() {
-            right.close();
+            correct.close();
         }
     }
 
     /** A handle that silently replaces every {@code setData} with a read. */
-    private static final class Reads extends ZooKeeper {
-        Reads(String hosts, int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+    private static final class ReadingZooKeeper extends ZooKeeper {
+        ReadingZooKeeper(String hosts, int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
         }
 

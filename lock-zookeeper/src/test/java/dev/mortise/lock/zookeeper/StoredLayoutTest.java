@@ -13,7 +13,7 @@ class StoredLayoutTest {
 
     /** Every name maps to its own direct child of the root. */
     @Test
-    void namesHavePlacesOfTheirOwn() {
+    void everyNameHasItsOwnContainer() {
         Map<String, String> places = new HashMap<>();
         for (String name : List.of(
                 "x",
@@ -61,7 +61,7 @@ class StoredLayoutTest {
 
     /** Nodes with an overflowed sequence number, and foreign nodes, are not claims. */
     @Test
-    void whatIsNoClaimDoesNotCount() {
+    void nodesThatAreNotClaimsAreIgnored() {
         List<String> queue =
                 List.of("x:0000000007", "y:0000000003", "z", "z:12", "w:-2147483648", "v:0000000005", ":0000000001");
         assertThat(StoredLayout.first(queue)).isEqualTo("y:0000000003");

@@ -135,7 +135,7 @@ class ZooKeeperBackendTest {
      * Acquire and release are one write each. The acquire pipelines its read, and sends nothing after the responses.
      */
     @Test
-    void anUncontendedAcquireIsOneWaitAndOneWrite() throws Exception {
+    void uncontendedAcquireIsOneRoundTripAndOneWrite() throws Exception {
         // Open the administrator's session now, because creating a session is a write too.
         assertThat(quiet.administrator().exists("/", false)).isNotNull();
         ZooKeeperBackend backend = open(quiet);
@@ -166,7 +166,7 @@ class ZooKeeperBackendTest {
     /** A thousand leases need one session and its threads, and one write per renewal. */
     @Test
     @Slow("request counts under load")
-    void aThousandLeasesCostOneWriteATick() throws Exception {
+    void renewingAThousandLeasesIsOneWrite() throws Exception {
         ZooKeeperBackend backend = open(quiet);
         List<Grant> grants = new ArrayList<>();
         grants.add(granted(backend, claim(name(), LEASE)));
@@ -236,7 +236,7 @@ class ZooKeeperBackendTest {
 
     /** In a hand-off within one client, the delete is the only write. */
     @Test
-    void aHandOverWithinAClientIsOneWrite() throws Exception {
+    void handOffWithinAClientIsOneWrite() throws Exception {
         ZooKeeperBackend backend = open(quiet);
         String name = name();
         Grant held = granted(backend, claim(name, LEASE));
@@ -259,7 +259,7 @@ class ZooKeeperBackendTest {
     }
 
     @Test
-    void waitersAreServedInTheOrderOfTheirComing() throws Exception {
+    void waitersAreServedInArrivalOrder() throws Exception {
         ZooKeeperBackend first = open();
         ZooKeeperBackend second = open();
         String name = name();
@@ -331,7 +331,7 @@ class ZooKeeperBackendTest {
     /** Servers silently and permanently refuse a ZooKeeper client that has seen a larger zxid than they have. */
     @Test
     @RealTime
-    void aReleaseIsAnsweredByAServerThatHasLostItsData() throws Exception {
+    void releaseCompletesAfterTheServerLostItsData() throws Exception {
         try (ZooKeeperStore own = new ZooKeeperStore();
                 ZooKeeperBackend backend = own.connect(Duration.ofSeconds(1))) {
             Claim released = claim(name(), LEASE);
@@ -353,7 +353,7 @@ class ZooKeeperBackendTest {
     }
 
     @Test
-    void aSessionThatNobodyUsesIsClosed() throws Exception {
+    void unusedSessionIsClosed() throws Exception {
         try (ZooKeeperBackend backend =
                 ZooKeeperStore.connect(store.server.connectString(), Duration.ofSeconds(1), ZooKeeperStore.OPTIONS)) {
             Claim claim = claim(name(), Duration.ofMillis(800));
@@ -390,7 +390,7 @@ class ZooKeeperBackendTest {
     }
 
     @Test
-    void leasesAreWhatTheServersSessionsLetThrough() throws Exception {
+    void leasesFollowTheServersSessionLimits() throws Exception {
         try (ZooKeeperServer small = new ZooKeeperServer("minSessionTimeout=1500", "maxSessionTimeout=4000");
                 ZooKeeperBackend backend = ZooKeeperStore.connect(small.connectString(), CALL_TIMEOUT, Map.of())) {
             assertThat(backend.guarantees().shortestLease()).isEqualTo(Duration.ofMillis(1500));
@@ -412,7 +412,7 @@ class ZooKeeperBackendTest {
 
     /** The server removes empty containers. Acquires and waits still work, and tokens keep growing. */
     @Test
-    void containersThatGoDisturbNobody() throws Exception {
+    void removalOfEmptyContainersIsHarmless() throws Exception {
         ZooKeeperBackend backend = open();
         ZooKeeperBackend other = open();
         String name = name();
@@ -442,7 +442,7 @@ class ZooKeeperBackendTest {
 
     /** Near the last sequence number, nothing is granted until the container is removed and the numbers restart. */
     @Test
-    void numbersThatAreUsedUpBeginAnew() throws Exception {
+    void exhaustedSequenceNumbersRestart() throws Exception {
         String a = name();
         String b = name();
         try (ZooKeeperBackend backend = ZooKeeperBackend.open(
@@ -484,12 +484,12 @@ class ZooKeeperBackendTest {
      * node.
      */
     @Test
-    void aReleaseThatIsSentThreeTimesIsThisCalls() throws Exception {
+    void releaseRecognizesItsOwnUnansweredDelete() throws Exception {
         AtomicInteger tries = new AtomicInteger();
-        try (ZooKeeperBackend backend = troubled(() -> switch (tries.incrementAndGet()) {
-            case 1 -> Trouble.NO_ANSWER;
-            case 2 -> Trouble.REFUSED;
-            default -> Trouble.NONE;
+        try (ZooKeeperBackend backend = openWithDeleteFaults(() -> switch (tries.incrementAndGet()) {
+            case 1 -> DeleteFault.NO_ANSWER;
+            case 2 -> DeleteFault.REFUSED;
+            default -> DeleteFault.NONE;
         })) {
             Claim claim = claim(name(), LEASE);
             Grant unused = granted(backend, claim);
@@ -501,11 +501,11 @@ class ZooKeeperBackendTest {
 
     /** The keeper may delete the node while a release is in progress. The release must return true in either case. */
     @Test
-    void releasesBesideTheKeeper() throws Exception {
+    void releaseRacesWithTheKeeper() throws Exception {
         AtomicInteger tries = new AtomicInteger();
         String name = name();
         try (ZooKeeperBackend backend =
-                troubled(() -> tries.incrementAndGet() % 2 == 1 ? Trouble.REFUSED : Trouble.NONE)) {
+                openWithDeleteFaults(() -> tries.incrementAndGet() % 2 == 1 ? DeleteFault.REFUSED : DeleteFault.NONE)) {
             for (int i = 0; i < 300; i++) {
                 Claim claim = claim(name, LEASE);
                 Grant unused = granted(backend, claim);
@@ -515,19 +515,19 @@ class ZooKeeperBackendTest {
     }
 
     /** The fault that is injected into a delete. */
-    private enum Trouble {
+    private enum DeleteFault {
         NONE,
         NO_ANSWER,
         REFUSED
     }
 
-    private static ZooKeeperBackend troubled(Supplier<Trouble> trouble) {
+    private static ZooKeeperBackend openWithDeleteFaults(Supplier<DeleteFault> fault) {
         return ZooKeeperBackend.open(
                 "troubled",
                 new Connector(quiet.server::connectString, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                     @Override
                     public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
-                        return new Troubled(hosts(), timeoutMillis, watcher, provider, trouble);
+                        return new FaultyZooKeeper(hosts(), timeoutMillis, watcher, provider, fault);
                     }
                 },
                 "",
@@ -535,18 +535,18 @@ class ZooKeeperBackendTest {
                 BackendContext.of(System::nanoTime, CALL_TIMEOUT));
     }
 
-    private static final class Troubled extends ZooKeeper {
-        private final Supplier<Trouble> trouble;
+    private static final class FaultyZooKeeper extends ZooKeeper {
+        private final Supplier<DeleteFault> fault;
 
-        Troubled(String hosts, int timeoutMillis, Watcher watcher, Hosts provider, Supplier<Trouble> trouble)
+        FaultyZooKeeper(String hosts, int timeoutMillis, Watcher watcher, Hosts provider, Supplier<DeleteFault> fault)
                 throws IOException {
             super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
-            this.trouble = trouble;
+            this.fault = fault;
         }
 
         @Override
         public void delete(String path, int version, AsyncCallback.VoidCallback callback, Object context) {
-            switch (trouble.get()) {
+            switch (fault.get()) {
                 case NO_ANSWER ->
                     super.delete(
                             path,
@@ -608,7 +608,7 @@ class ZooKeeperBackendTest {
     }
 
     @Test
-    void theHolderIsTold() throws Exception {
+    void holderReportsOwnerTokenAndLease() throws Exception {
         ZooKeeperBackend backend = open();
         String name = "who/holds %2F this";
         assertThat(backend.holder(name)).isEmpty();
@@ -627,28 +627,28 @@ class ZooKeeperBackendTest {
 
     /** A persistent node that looks like a claim blocks waiters until their patience ends, and they leave no nodes. */
     @Test
-    void aStrangersNodeInTheQueue() throws Exception {
+    void foreignNodeBlocksOnlyIfItLooksLikeAClaim() throws Exception {
         ZooKeeperBackend backend = open();
         String name = name();
         Claim first = claim(name, LEASE);
         granted(backend, first);
-        ZooKeeper stranger = store.administrator();
+        ZooKeeper administrator = store.administrator();
         String path = new StoredLayout("").container(name) + "/";
-        stranger.create(path + "not of a claim", new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
+        administrator.create(path + "not of a claim", new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
         assertThat(backend.release(first)).isTrue();
         Claim second = claim(name, LEASE);
         granted(backend, second);
         assertThat(backend.release(second))
                 .as("what is no claim is in nobody's way")
                 .isTrue();
-        String stuck = stranger.create(
+        String stuck = administrator.create(
                 path + "stuck:", new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT_SEQUENTIAL);
         assertThat(backend.acquire(claim(name, LEASE), Duration.ofMillis(300)).grant())
                 .isEmpty();
         assertThat(backend.holder(name).orElseThrow().owner()).isEqualTo("stuck");
         assertThat(queue(name)).hasSize(2);
-        stranger.delete(stuck, -1);
-        stranger.delete(path + "not of a claim", -1);
+        administrator.delete(stuck, -1);
+        administrator.delete(path + "not of a claim", -1);
         Claim third = claim(name, LEASE);
         granted(backend, third);
         assertThat(backend.release(third)).isTrue();
@@ -671,7 +671,7 @@ class ZooKeeperBackendTest {
 
     /** A missing chroot is created, and its locks are separate from those of other paths. */
     @Test
-    void aPathOfItsOwn() throws Exception {
+    void chrootIsCreatedAndSeparatesLocks() throws Exception {
         try (ZooKeeperBackend below =
                 ZooKeeperStore.connect(store.server.connectString() + "/deep/down", CALL_TIMEOUT, Map.of())) {
             Claim claim = claim("same", LEASE);

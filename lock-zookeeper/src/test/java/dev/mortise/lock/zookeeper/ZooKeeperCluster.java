@@ -27,7 +27,7 @@ import java.util.stream.IntStream;
  * quorum traffic. Thread-safe, except for starting and closing.
  *
  * <p>Members are numbered from 0. They could bypass the proxies in two ways. A member sends its own election address
- * for the callback, which {@link Nameless} removes. A leader sends its own member list, which followers ignore unless
+ * for the callback, which {@link ElectionProxy} removes. A leader sends its own member list, which followers ignore unless
  * {@code reconfigEnabled} is set.
  */
 public final class ZooKeeperCluster implements AutoCloseable {
@@ -36,9 +36,9 @@ public final class ZooKeeperCluster implements AutoCloseable {
     private final List<ZooKeeperServer> servers = new ArrayList<>();
 
     /** The quorum and election proxies, indexed by the connecting member and then by the target. */
-    private final List<List<List<TcpProxy>>> ways = new ArrayList<>();
+    private final List<List<List<TcpProxy>>> proxies = new ArrayList<>();
 
-    private final List<Nameless> doors = new ArrayList<>();
+    private final List<ElectionProxy> electionProxies = new ArrayList<>();
 
     /**
      * Starts an ensemble, and returns when it has a leader and all members have joined.
@@ -55,10 +55,10 @@ public final class ZooKeeperCluster implements AutoCloseable {
         int members = environments.size();
         List<Integer> quorum = ports(members);
         List<Integer> election = ports(members);
-        boolean fine = false;
+        boolean succeeded = false;
         try {
             for (int i = 0; i < members; i++) {
-                doors.add(new Nameless(election.get(i)));
+                electionProxies.add(new ElectionProxy(election.get(i)));
             }
             for (int i = 0; i < members; i++) {
                 List<String> lines = new ArrayList<>(List.of(settings));
@@ -69,22 +69,22 @@ public final class ZooKeeperCluster implements AutoCloseable {
                     int electionPort = election.get(j);
                     if (i != j) {
                         to.add(new TcpProxy(quorumPort));
-                        to.add(new TcpProxy(doors.get(j).port()));
+                        to.add(new TcpProxy(electionProxies.get(j).port()));
                         quorumPort = to.get(0).port();
                         electionPort = to.get(1).port();
                     }
                     from.add(to);
                     lines.add("server." + (j + 1) + "=127.0.0.1:" + quorumPort + ":" + electionPort);
                 }
-                ways.add(from);
+                proxies.add(from);
                 servers.add(ZooKeeperServer.member(i + 1, Ports.free(), lines, environments.get(i)));
             }
             startAll();
-            fine = true;
+            succeeded = true;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         } finally {
-            if (!fine) {
+            if (!succeeded) {
                 close();
             }
         }
@@ -187,24 +187,24 @@ public final class ZooKeeperCluster implements AutoCloseable {
 
     /** Silently drops all traffic between this member and its peers. Clients can still reach it. */
     public void cutFromPeers(int number) {
-        each(number, way -> {
-            way.requests(TcpProxy.Mode.DROP);
-            way.replies(TcpProxy.Mode.DROP);
+        each(number, proxy -> {
+            proxy.requests(TcpProxy.Mode.DROP);
+            proxy.replies(TcpProxy.Mode.DROP);
         });
     }
 
     /** Resets this member's peer connections and refuses new ones, like a firewall that rejects packets. */
     public void disconnectFromPeers(int number) {
-        each(number, way -> {
-            way.refuse(true);
-            way.cut();
+        each(number, proxy -> {
+            proxy.refuse(true);
+            proxy.cut();
         });
     }
 
     private void each(int number, Consumer<TcpProxy> does) {
         for (int other = 0; other < servers.size(); other++) {
-            ways.get(number).get(other).forEach(does);
-            ways.get(other).get(number).forEach(does);
+            proxies.get(number).get(other).forEach(does);
+            proxies.get(other).get(number).forEach(does);
         }
     }
 
@@ -213,18 +213,18 @@ public final class ZooKeeperCluster implements AutoCloseable {
      * have resent or reported as a broken connection.
      */
     public void healPeers() {
-        ways.forEach(from -> from.forEach(to -> to.forEach(way -> {
-            way.refuse(true);
-            way.cut();
-            way.heal();
+        proxies.forEach(from -> from.forEach(to -> to.forEach(proxy -> {
+            proxy.refuse(true);
+            proxy.cut();
+            proxy.heal();
         })));
     }
 
     @Override
     public void close() {
         servers.forEach(ZooKeeperServer::kill);
-        ways.forEach(from -> from.forEach(to -> to.forEach(TcpProxy::close)));
-        doors.forEach(Nameless::close);
+        proxies.forEach(from -> from.forEach(to -> to.forEach(TcpProxy::close)));
+        electionProxies.forEach(ElectionProxy::close);
         List<ZooKeeperServer> all = new ArrayList<>(servers);
         Collections.reverse(all);
         all.forEach(ZooKeeperServer::close);
@@ -235,17 +235,17 @@ public final class ZooKeeperCluster implements AutoCloseable {
      * other proxies. This proxy forwards only the id, as old versions sent it, so the member calls back at the address
      * in its own configuration.
      */
-    private static final class Nameless implements AutoCloseable {
-        private final ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+    private static final class ElectionProxy implements AutoCloseable {
+        private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         private final int to;
 
-        Nameless(int to) throws IOException {
+        ElectionProxy(int to) throws IOException {
             this.to = to;
             daemon(this::accept);
         }
 
         int port() {
-            return door.getLocalPort();
+            return listener.getLocalPort();
         }
 
         private static void daemon(Runnable work) {
@@ -255,9 +255,9 @@ public final class ZooKeeperCluster implements AutoCloseable {
         }
 
         private void accept() {
-            while (!door.isClosed()) {
+            while (!listener.isClosed()) {
                 try {
-                    Socket caller = door.accept();
+                    Socket caller = listener.accept();
                     daemon(() -> connect(caller));
                 } catch (IOException e) {
                     // The proxy was closed, or the caller is gone.
@@ -298,7 +298,7 @@ public final class ZooKeeperCluster implements AutoCloseable {
         @Override
         public void close() {
             try {
-                door.close();
+                listener.close();
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }

@@ -7,7 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
-import dev.mortise.lock.zookeeper.Taker.Answer;
+import dev.mortise.lock.zookeeper.ProxiedClient.RenewalResult;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -29,11 +29,11 @@ import org.junit.jupiter.api.Test;
 class ZooKeeperFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    /** Outlasts an election, even one that fails at first, and {@link #BACK}. */
+    /** Outlasts an election, even one that fails at first, and {@link #RECOVERY}. */
     private static final Duration LONG_LEASE = Duration.ofSeconds(25);
 
     /** The time within which all clients are served again after a repair: an election, and new sessions. */
-    private static final Duration BACK = Duration.ofSeconds(20);
+    private static final Duration RECOVERY = Duration.ofSeconds(20);
 
     private static final int TICK = 100;
 
@@ -51,7 +51,7 @@ class ZooKeeperFaultTest {
     private static ZooKeeperCluster three;
 
     private final Holds holds = new Holds();
-    private final List<Taker> takers = new ArrayList<>();
+    private final List<ProxiedClient> clients = new ArrayList<>();
 
     @BeforeAll
     static void open() {
@@ -82,23 +82,23 @@ class ZooKeeperFaultTest {
     void heal() throws Exception {
         try {
             long healed = System.nanoTime();
-            takers.forEach(Taker::heal);
+            clients.forEach(ProxiedClient::heal);
             awaitAllServed(healed);
-            for (Taker taker : takers) {
-                taker.rest();
+            for (ProxiedClient client : clients) {
+                client.stopWorking();
             }
             holds.judge(false);
-            assertThat(holds.size()).as("grants in all").isGreaterThan(2 * takers.size());
+            assertThat(holds.size()).as("grants in all").isGreaterThan(2 * clients.size());
             nothingIsLeft();
         } finally {
-            takers.forEach(Taker::close);
+            clients.forEach(ProxiedClient::close);
         }
     }
 
-    private Taker idle() {
-        Taker taker = new Taker(takers.size(), holds, three.ports(), Map.of());
-        takers.add(taker);
-        return taker;
+    private ProxiedClient idle() {
+        ProxiedClient client = new ProxiedClient(clients.size(), holds, three.ports(), Map.of());
+        clients.add(client);
+        return client;
     }
 
     private void load(int count) {
@@ -112,19 +112,19 @@ class ZooKeeperFaultTest {
      * Waits until every working client, except {@code without}, was granted an acquire that started after
      * {@code since}.
      */
-    private void awaitAllServed(long since, Taker... without) {
-        List<Taker> all = new ArrayList<>(takers);
-        all.removeIf(taker -> !taker.works());
+    private void awaitAllServed(long since, ProxiedClient... without) {
+        List<ProxiedClient> all = new ArrayList<>(clients);
+        all.removeIf(client -> !client.works());
         all.removeAll(List.of(without));
-        await().atMost(BACK)
+        await().atMost(RECOVERY)
                 .pollInterval(Duration.ofMillis(10))
-                .until(() -> all.stream().allMatch(taker -> taker.grantedSince(since)));
+                .until(() -> all.stream().allMatch(client -> client.grantedSince(since)));
     }
 
     /** Waits until all abandoned claims are gone, by an acknowledged release or by expiry. */
     private void nothingIsLeft() throws Exception {
         try (ZooKeeper inspector = Inspector.open(three.connectString())) {
-            await().atMost(BACK).until(() -> Inspector.ofAll(inspector).isEmpty());
+            await().atMost(RECOVERY).until(() -> Inspector.ofAll(inspector).isEmpty());
         }
     }
 
@@ -138,11 +138,11 @@ class ZooKeeperFaultTest {
      */
     @Test
     @Slow("rules 6.2 to 6.4 under LEADER_KILLED and MINORITY_KILLED")
-    void serversAreRestartedInTurn() throws Exception {
+    void rollingRestart() throws Exception {
         load(3);
-        Taker patient = idle();
-        Hold lasting = patient.sure("lasting", LONG_LEASE);
-        Keeper keeper = new Keeper(patient, lasting);
+        ProxiedClient patient = idle();
+        Hold lasting = patient.acquireEventually("lasting", LONG_LEASE);
+        Renewer renewer = new Renewer(patient, lasting);
         try {
             for (int i = 0; i < 3; i++) {
                 three.server(i).stop();
@@ -152,12 +152,12 @@ class ZooKeeperFaultTest {
             }
             awaitAllServed(System.nanoTime());
         } finally {
-            keeper.stop();
+            renewer.stop();
         }
-        assertThat(keeper.ended)
-                .as("%s, told of its end %s ns before its deadline", lasting, keeper.early)
+        assertThat(renewer.ended)
+                .as("%s, told of its end %s ns before its deadline", lasting, renewer.early)
                 .isFalse();
-        assertThat(Taker.held(lasting))
+        assertThat(ProxiedClient.held(lasting))
                 .as("a lease of " + LONG_LEASE + " through all of it")
                 .isTrue();
         assertThat(patient.release(lasting)).isTrue();
@@ -171,42 +171,42 @@ class ZooKeeperFaultTest {
     void theLeaderIsCutFromItsPeers() throws Exception {
         int server = three.leader();
         load(2);
-        Taker lonely = idle();
-        lonely.only(server);
-        Taker lonelyWorker = idle();
-        lonelyWorker.only(server);
-        lonelyWorker.work(NAMES, LEASE);
+        ProxiedClient isolated = idle();
+        isolated.only(server);
+        ProxiedClient isolatedWorker = idle();
+        isolatedWorker.only(server);
+        isolatedWorker.work(NAMES, LEASE);
         awaitAllServed(System.nanoTime());
-        Hold held = lonely.sure("lonely", LEASE);
-        Keeper keeper = new Keeper(lonely, held);
-        Taker heir = idle();
-        heir.refuse(server);
+        Hold held = isolated.acquireEventually("lonely", LEASE);
+        Renewer renewer = new Renewer(isolated, held);
+        ProxiedClient rival = idle();
+        rival.refuse(server);
         // On a busy machine the lease may have ended before it was renewed.
-        assertThat(heir.take("lonely", LEASE, Duration.ZERO).isPresent() && Taker.held(held))
+        assertThat(rival.take("lonely", LEASE, Duration.ZERO).isPresent() && ProxiedClient.held(held))
                 .isFalse();
         three.cutFromPeers(server);
         long cut = System.nanoTime();
         try {
-            Hold next = heir.sure("lonely", LEASE);
+            Hold next = rival.acquireEventually("lonely", LEASE);
             assertThat(next.token).isGreaterThan(held.token);
-            awaitAllServed(cut, lonelyWorker);
+            awaitAllServed(cut, isolatedWorker);
             // Wait longer than a server can take to notice the partition.
             during(Duration.ofMillis((SYNC_LIMIT + 5) * TICK).minusNanos(System.nanoTime() - cut));
-            assertThat(Taker.held(held)).isFalse();
-            assertThat(lonelyWorker.grantedSince(cut))
+            assertThat(ProxiedClient.held(held)).isFalse();
+            assertThat(isolatedWorker.grantedSince(cut))
                     .as("granted on the minority's side")
                     .isFalse();
-            assertThat(keeper.renewed - cut)
+            assertThat(renewer.renewed - cut)
                     .as("renewed on the minority's side")
                     .isNegative();
             holds.judge(false);
         } finally {
             three.healPeers();
-            keeper.stop();
+            renewer.stop();
         }
         three.awaitMember(server);
-        lonely.heal();
-        lonelyWorker.heal();
+        isolated.heal();
+        isolatedWorker.heal();
     }
 
     /** Clients that lose the leader, or a majority, continue on another server. */
@@ -215,11 +215,11 @@ class ZooKeeperFaultTest {
     void aClientIsCutFromSomeServers() throws Exception {
         load(3);
         int leader = three.leader();
-        takers.get(0).blackHole(leader);
-        takers.get(1).blackHole((leader + 1) % 3);
-        takers.get(1).blackHole((leader + 2) % 3);
-        takers.get(2).refuse(leader);
-        takers.get(2).refuse((leader + 1) % 3);
+        clients.get(0).blackHole(leader);
+        clients.get(1).blackHole((leader + 1) % 3);
+        clients.get(1).blackHole((leader + 2) % 3);
+        clients.get(2).refuse(leader);
+        clients.get(2).refuse((leader + 1) % 3);
         awaitAllServed(System.nanoTime());
         awaitAllServed(System.nanoTime());
     }
@@ -229,30 +229,30 @@ class ZooKeeperFaultTest {
     @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
     void aClientIsCutFromAll() throws Exception {
         load(2);
-        Taker cutOff = idle();
-        Hold held = cutOff.sure("lonely", LEASE);
-        Keeper keeper = new Keeper(cutOff, held);
-        Taker heir = idle();
+        ProxiedClient cutOff = idle();
+        Hold held = cutOff.acquireEventually("lonely", LEASE);
+        Renewer renewer = new Renewer(cutOff, held);
+        ProxiedClient rival = idle();
         for (int i = 0; i < 3; i++) {
             cutOff.blackHole(i);
         }
         long cut = System.nanoTime();
-        Hold next = heir.sure("lonely", LEASE);
-        assertThat(Taker.held(held)).isFalse();
+        Hold next = rival.acquireEventually("lonely", LEASE);
+        assertThat(ProxiedClient.held(held)).isFalse();
         assertThat(next.token).isGreaterThan(held.token);
         awaitAllServed(cut);
-        assertThat(heir.release(next)).isTrue();
-        keeper.stop();
+        assertThat(rival.release(next)).isTrue();
+        renewer.stop();
         cutOff.heal();
-        await().atMost(BACK).until(() -> cutOff.renew(List.of(held)).contains(Answer.ENDED));
-        await().atMost(BACK).until(() -> cutOff.undo(held.claim));
-        Hold again = cutOff.sure("lonely", LEASE);
+        await().atMost(RECOVERY).until(() -> cutOff.renew(List.of(held)).contains(RenewalResult.ENDED));
+        await().atMost(RECOVERY).until(() -> cutOff.undo(held.claim));
+        Hold again = cutOff.acquireEventually("lonely", LEASE);
         assertThat(again.token).isGreaterThan(next.token);
         assertThat(cutOff.release(again)).isTrue();
     }
 
     /** Renews one hold every third of its lease, and sooner after an unknown result, as the engine does. */
-    private static final class Keeper {
+    private static final class Renewer {
         volatile boolean ended;
         /** How many nanoseconds before the deadline the end was reported; zero or less if the lease had run out. */
         volatile long early;
@@ -262,22 +262,22 @@ class ZooKeeperFaultTest {
         private final Thread thread;
         private volatile boolean stop;
 
-        Keeper(Taker taker, Hold hold) {
+        Renewer(ProxiedClient client, Hold hold) {
             thread = new Thread(() -> {
-                while (!stop && Taker.held(hold)) {
+                while (!stop && ProxiedClient.held(hold)) {
                     long asked = System.nanoTime();
                     long deadline = hold.until;
-                    Answer answer = taker.renew(hold);
-                    if (answer == Answer.LIVE) {
+                    RenewalResult answer = client.renew(hold);
+                    if (answer == RenewalResult.LIVE) {
                         renewed = asked;
-                    } else if (answer == Answer.ENDED) {
+                    } else if (answer == RenewalResult.ENDED) {
                         early = deadline - System.nanoTime();
                         ended = true;
                         return;
                     }
                     try {
                         TimeUnit.NANOSECONDS.sleep(
-                                answer == Answer.LIVE ? hold.claim.lease().toNanos() / 3 : 20_000_000);
+                                answer == RenewalResult.LIVE ? hold.claim.lease().toNanos() / 3 : 20_000_000);
                     } catch (InterruptedException e) {
                         return;
                     }

@@ -33,7 +33,7 @@ class ZooKeeperProviderTest {
 
     /** These addresses have no server, so the checks must run before any I/O. */
     @Test
-    void whatMakesNoSenseIsRefused() {
+    void invalidUrisAndOptionsAreRejected() {
         Map<String, String> none = Map.of();
         refused("zookeeper://", none, "host");
         refused("zookeeper://h", Map.of("trust", "x.pem"), "trust");
@@ -58,7 +58,7 @@ class ZooKeeperProviderTest {
     }
 
     @Test
-    void aServerThatIsNotThere() {
+    void unreachableServerIsReported() {
         int port = Ports.free();
         assertThatThrownBy(() -> new ZooKeeperProvider()
                         .open(
@@ -72,7 +72,7 @@ class ZooKeeperProviderTest {
 
     /** A Curator backend and a URI backend share their locks. With a login, only that login has access to the nodes. */
     @Test
-    void theApplicationsOwnClient() throws Exception {
+    void curatorAndUriBackendsShareLocks() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer();
                 CuratorFramework curator = CuratorFrameworkFactory.builder()
                         .connectString(server.connectString())

@@ -45,7 +45,7 @@ class ZooKeeperReadsTest {
     private static final Duration LONGEST = Duration.ofSeconds(60);
 
     private static ZooKeeperServer server;
-    private static ZooKeeper stranger;
+    private static ZooKeeper inspector;
 
     private final String name = "n-" + UUID.randomUUID();
     private final String container = new StoredLayout("").container(name);
@@ -56,12 +56,12 @@ class ZooKeeperReadsTest {
     static void start() throws Exception {
         // The server never removes containers, so only the test causes writes.
         server = new ZooKeeperServer("-Dznode.container.checkIntervalMs=3600000");
-        stranger = Inspector.open(server.connectString());
+        inspector = Inspector.open(server.connectString());
     }
 
     @AfterAll
     static void stop() throws Exception {
-        stranger.close();
+        inspector.close();
         server.close();
     }
 
@@ -72,7 +72,7 @@ class ZooKeeperReadsTest {
 
     /** A backend with its own proxy, whose requests are recorded. */
     private final class Client {
-        final TcpProxy way;
+        final TcpProxy proxy;
         final List<String> requests = new ArrayList<>();
         final ZooKeeperBackend backend;
 
@@ -82,24 +82,24 @@ class ZooKeeperReadsTest {
         Client() {
             clients.add(this);
             try {
-                way = new TcpProxy(server.port());
+                proxy = new TcpProxy(server.port());
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
             backend = ZooKeeperBackend.open(
                     "told",
                     new Connector(
-                            () -> "127.0.0.1:" + way.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
+                            () -> "127.0.0.1:" + proxy.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
                         @Override
                         public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider)
                                 throws IOException {
-                            return new Told(hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
+                            return new RecordingZooKeeper(hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
                         }
                     },
                     "",
                     Duration.ofMillis(500),
                     BackendContext.of(System::nanoTime, Duration.ofSeconds(5)));
-            List<String> unused = asked();
+            List<String> unused = takeRequests();
         }
 
         Claim take() throws InterruptedException {
@@ -126,7 +126,7 @@ class ZooKeeperReadsTest {
         }
 
         /** Returns the requests since the last call. */
-        List<String> asked() {
+        List<String> takeRequests() {
             synchronized (requests) {
                 List<String> all = List.copyOf(requests);
                 requests.clear();
@@ -141,19 +141,19 @@ class ZooKeeperReadsTest {
         }
 
         void close() {
-            way.heal();
+            proxy.heal();
             backend.close();
-            way.close();
+            proxy.close();
         }
     }
 
-    private static final class Told extends ZooKeeper {
+    private static final class RecordingZooKeeper extends ZooKeeper {
         private final List<String> requests;
-        private final AtomicInteger making = new AtomicInteger();
+        private final AtomicInteger pendingCreates = new AtomicInteger();
 
         private final AtomicInteger eventsToLose;
 
-        Told(
+        RecordingZooKeeper(
                 String hosts,
                 int timeoutMillis,
                 Watcher watcher,
@@ -166,7 +166,7 @@ class ZooKeeperReadsTest {
             this.eventsToLose = eventsToLose;
         }
 
-        private void tell(String request) {
+        private void recordRequest(String request) {
             synchronized (requests) {
                 requests.add(request);
             }
@@ -180,15 +180,15 @@ class ZooKeeperReadsTest {
                 CreateMode mode,
                 AsyncCallback.Create2Callback callback,
                 Object context) {
-            tell("create");
-            making.incrementAndGet();
+            recordRequest("create");
+            pendingCreates.incrementAndGet();
             super.create(
                     path,
                     data,
                     rights,
                     mode,
                     (code, of, same, made, stat) -> {
-                        making.decrementAndGet();
+                        pendingCreates.decrementAndGet();
                         callback.processResult(code, of, same, made, stat);
                     },
                     context);
@@ -197,14 +197,14 @@ class ZooKeeperReadsTest {
         @Override
         public void getChildren(String path, boolean watch, AsyncCallback.ChildrenCallback callback, Object context) {
             // "read" is pipelined with a create, and "look" is a later listing.
-            tell(making.get() > 0 ? "read" : "look");
+            recordRequest(pendingCreates.get() > 0 ? "read" : "look");
             super.getChildren(path, watch, callback, context);
         }
 
         @Override
         public void getChildren(
                 String path, Watcher watcher, AsyncCallback.Children2Callback callback, Object context) {
-            tell("watch");
+            recordRequest("watch");
             Watcher lossy = event -> {
                 if (event.getType() == Watcher.Event.EventType.None || eventsToLose.getAndDecrement() <= 0) {
                     watcher.process(event);
@@ -215,20 +215,20 @@ class ZooKeeperReadsTest {
 
         @Override
         public void exists(String path, boolean watch, AsyncCallback.StatCallback callback, Object context) {
-            tell("exists");
+            recordRequest("exists");
             super.exists(path, watch, callback, context);
         }
 
         @Override
         public void setData(
                 String path, byte[] data, int version, AsyncCallback.StatCallback callback, Object context) {
-            tell("write");
+            recordRequest("write");
             super.setData(path, data, version, callback, context);
         }
 
         @Override
         public void delete(String path, int version, AsyncCallback.VoidCallback callback, Object context) {
-            tell("delete");
+            recordRequest("delete");
             super.delete(path, version, callback, context);
         }
     }
@@ -239,7 +239,7 @@ class ZooKeeperReadsTest {
 
     private List<String> queue() throws Exception {
         try {
-            return stranger.getChildren(container, false);
+            return inspector.getChildren(container, false);
         } catch (KeeperException.NoNodeException e) {
             return List.of();
         }
@@ -258,24 +258,24 @@ class ZooKeeperReadsTest {
     @Test
     void uncontendedAcquirePipelinesItsCreateAndItsRead() throws Exception {
         a.release(a.take());
-        List<String> unused = a.asked();
+        List<String> unused = a.takeRequests();
         for (int i = 0; i < 5; i++) {
             Claim claim = a.take();
-            assertThat(a.asked()).containsExactly("create", "read");
+            assertThat(a.takeRequests()).containsExactly("create", "read");
             assertThat(a.isRefused()).isTrue();
-            assertThat(a.asked()).containsExactly("create", "read", "delete");
+            assertThat(a.takeRequests()).containsExactly("create", "read", "delete");
             a.release(claim);
-            assertThat(a.asked()).containsExactly("delete");
+            assertThat(a.takeRequests()).containsExactly("delete");
         }
     }
 
     /** A manually created node with a higher sequence number blocks the claims whose numbers come after it. */
     @Test
-    void aStrangersNodeAhead() throws Exception {
+    void foreignNodeBlocksLaterSequenceNumbers() throws Exception {
         Claim claim = a.take();
         long number = StoredLayout.number(queue().get(0));
         String node = container + String.format("/stuck:%010d", number + 5);
-        stranger.create(node, new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
+        inspector.create(node, new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
         a.release(claim);
         int granted = 0;
         while (true) {
@@ -288,7 +288,7 @@ class ZooKeeperReadsTest {
         }
         // Creating the foreign node used up a sequence number too.
         assertThat(granted).isEqualTo(4);
-        stranger.delete(node, -1);
+        inspector.delete(node, -1);
         a.release(a.take());
     }
 
@@ -296,7 +296,7 @@ class ZooKeeperReadsTest {
 
     /** A waiter watches its own node and those ahead. When those are gone, it needs no further request. */
     @Test
-    void whoseTurnComesDoesNotRead() throws Exception {
+    void waiterNearTheHeadNeedsNoSecondRead() throws Exception {
         Client b = new Client();
         Client c = new Client();
         Client d = new Client();
@@ -306,7 +306,7 @@ class ZooKeeperReadsTest {
             FutureTask<Grant> two = c.waits(second);
             Claim third = claim();
             FutureTask<Grant> three = d.waits(third);
-            List<String> unused = a.asked();
+            List<String> unused = a.takeRequests();
             Claim last = claim();
             FutureTask<Grant> four = a.waits(last);
             await().atMost(LONGEST).until(() -> a.count() == 6);
@@ -315,19 +315,19 @@ class ZooKeeperReadsTest {
             assertThat(four.isDone()).isFalse();
             d.release(three.get().claim());
             assertThat(four.get().token()).isGreaterThan(three.get().token());
-            assertThat(a.asked()).containsExactly("create", "read", "watch", "watch", "watch", "watch");
+            assertThat(a.takeRequests()).containsExactly("create", "read", "watch", "watch", "watch", "watch");
             a.release(last);
         }
     }
 
     /** If every waiter watched all nodes ahead, a release would wake them all. */
     @Test
-    void whoIsBehindManyIsToldOfOne() throws Exception {
+    void waiterFarBackWatchesOnlyItsPredecessor() throws Exception {
         Client b = new Client();
         Claim held = b.take();
         List<Claim> others = new ArrayList<>();
         List<FutureTask<Grant>> waits = new ArrayList<>();
-        for (int i = 0; i < Predecessors.FEW; i++) {
+        for (int i = 0; i < Predecessors.MAX_WATCHED; i++) {
             others.add(claim());
             waits.add(b.waits(others.get(i)));
         }
@@ -335,17 +335,17 @@ class ZooKeeperReadsTest {
         FutureTask<Grant> wait = a.waits(last);
         await().atMost(LONGEST).until(() -> a.count() == 3);
         b.release(held);
-        for (int i = 0; i < Predecessors.FEW; i++) {
+        for (int i = 0; i < Predecessors.MAX_WATCHED; i++) {
             b.release(waits.get(i).get().claim());
         }
         assertThat(wait.get().claim()).isEqualTo(last);
-        assertThat(a.asked()).containsExactly("create", "read", "watch", "look");
+        assertThat(a.takeRequests()).containsExactly("create", "read", "watch", "look");
         a.release(last);
     }
 
     /** A waiter that gives up does not let the one behind it pass the holder. */
     @Test
-    void whoGivesUpInTheMiddleIsNoTurn() throws Exception {
+    void waiterThatGivesUpDoesNotLetTheNextPassTheHolder() throws Exception {
         Client b = new Client();
         Client c = new Client();
         Claim held = b.take();
@@ -365,13 +365,13 @@ class ZooKeeperReadsTest {
 
     /** Another client deletes the waiter's node. The waiter must not get the lock when the nodes ahead are gone. */
     @Test
-    void whoseNodeWasRemovedTakesAnotherPlace() throws Exception {
+    void waiterWhoseNodeIsDeletedRejoins() throws Exception {
         removed(false);
     }
 
     /** The waiter's node is deleted while it is disconnected, so it cannot rely on the order of events. */
     @RepeatedTest(5)
-    void whoseNodeWasRemovedBehindItsBackTakesAnotherPlace() throws Exception {
+    void waiterWhoseNodeIsDeletedWhileDisconnectedRejoins() throws Exception {
         removed(true);
     }
 
@@ -386,17 +386,17 @@ class ZooKeeperReadsTest {
         Claim behind = claim();
         FutureTask<Grant> next = c.waits(behind);
         if (away) {
-            a.way.refuse(true);
-            a.way.cut();
+            a.proxy.refuse(true);
+            a.proxy.cut();
         }
         for (String node : queue()) {
             if (node.startsWith(StoredLayout.node(lost.owner()))) {
-                stranger.delete(container + "/" + node, -1);
+                inspector.delete(container + "/" + node, -1);
             }
         }
         b.release(held);
         assertThat(next.get().claim()).isEqualTo(behind);
-        a.way.heal();
+        a.proxy.heal();
         await().atMost(LONGEST).until(() -> queue().size() == 2);
         assertThat(b.isRefused()).isTrue();
         assertThat(wait.isDone()).isFalse();
@@ -407,26 +407,26 @@ class ZooKeeperReadsTest {
 
     /** The holder releases while the waiter is disconnected. The waiter finds out after it reconnects. */
     @RepeatedTest(5)
-    void whoIsAwayWhenItsTurnComesIsNotForgotten() throws Exception {
+    void disconnectedWaiterGetsTheLockAfterReconnecting() throws Exception {
         Client b = new Client();
         Claim held = b.take();
         Claim claim = claim();
         FutureTask<Grant> wait = a.waits(claim);
         await().atMost(LONGEST).until(() -> a.count() == 4);
-        a.way.refuse(true);
-        a.way.cut();
+        a.proxy.refuse(true);
+        a.proxy.cut();
         b.release(held);
         assertThat(b.isRefused()).isTrue();
         assertThat(wait.isDone()).isFalse();
-        a.way.heal();
+        a.proxy.heal();
         assertThat(wait.get().claim()).isEqualTo(claim);
-        assertThat(a.asked()).last().isEqualTo("look");
+        assertThat(a.takeRequests()).last().isEqualTo("look");
         a.release(claim);
     }
 
     /** The waiter watches one node, several nodes, or only its predecessor. */
     @ParameterizedTest
-    @ValueSource(ints = {0, Predecessors.FEW - 1, Predecessors.FEW})
+    @ValueSource(ints = {0, Predecessors.MAX_WATCHED - 1, Predecessors.MAX_WATCHED})
     void aLostWatchEventDoesNotBlockTheQueue(int waitersAhead) throws Exception {
         Client b = new Client();
         Claim held = b.take();
@@ -436,7 +436,7 @@ class ZooKeeperReadsTest {
         }
         a.eventsToLose.set(1);
         FutureTask<Grant> wait = a.waits(claim());
-        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Predecessors.FEW ? waitersAhead + 2 : 1));
+        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Predecessors.MAX_WATCHED ? waitersAhead + 2 : 1));
 
         b.release(held);
         for (FutureTask<Grant> each : ahead) {

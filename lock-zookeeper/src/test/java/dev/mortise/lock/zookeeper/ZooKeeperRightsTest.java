@@ -144,7 +144,7 @@ class ZooKeeperRightsTest {
         for (int i = 0; i < options.length; i += 2) {
             all.put(options[i], options[i + 1]);
         }
-        return Taker.open(server.connectString() + PATH, all, CALL_TIMEOUT);
+        return ProxiedClient.open(server.connectString() + PATH, all, CALL_TIMEOUT);
     }
 
     private static LockBackend least() {
@@ -160,7 +160,7 @@ class ZooKeeperRightsTest {
     }
 
     /** Runs the backend's operations, and asserts that each succeeds. */
-    private static void everything(LockBackend backend) throws Exception {
+    private static void runAllOperations(LockBackend backend) throws Exception {
         Grant held = acquire(backend, "a");
         Claim waiting = claim("a");
         FutureTask<Attempt> wait = new FutureTask<>(() -> backend.acquire(waiting, Duration.ofSeconds(30)));
@@ -200,11 +200,11 @@ class ZooKeeperRightsTest {
     @Test
     void theListedRightsSuffice() throws Exception {
         try (LockBackend backend = least()) {
-            everything(backend);
-            everything(backend);
+            runAllOperations(backend);
+            runAllOperations(backend);
         }
         try (LockBackend another = least()) {
-            everything(another);
+            runAllOperations(another);
         }
     }
 
@@ -218,13 +218,13 @@ class ZooKeeperRightsTest {
                 only(Perms.READ | Perms.CREATE, "least", "secret"),
                 CreateMode.PERSISTENT);
         try (LockBackend backend = least()) {
-            everything(backend);
+            runAllOperations(backend);
         }
     }
 
     /** Only the logged-in user has access to the nodes that the backend creates. */
     @Test
-    void nodesAreTheirUsersOnly() throws Exception {
+    void nodesArePrivateToTheirUser() throws Exception {
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
             List<String> made = new ArrayList<>(Inspector.all(inspector));
@@ -266,7 +266,7 @@ class ZooKeeperRightsTest {
                 .contains("NOAUTH", PATH + "/mortise", "docs/stores/zookeeper.md", "user and password");
         // The chroot does not exist, and the user may not create it.
         refused(
-                        () -> Taker.open(
+                        () -> ProxiedClient.open(
                                         server.connectString() + "/other/deeper",
                                         Map.of("user", "least", "password", "secret"),
                                         CALL_TIMEOUT)
@@ -277,7 +277,7 @@ class ZooKeeperRightsTest {
 
     /** After a permission is revoked, calls that need it fail at once, and an existing hold continues. */
     @Test
-    void rightsThatAreTakenAwayAreMissedAtOnce() throws Exception {
+    void revokedPermissionFailsTheNextAcquire() throws Exception {
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
             Stat unused = inspector.setACL(PATH + "/mortise", only(Perms.READ, "least", "secret"), -1);
@@ -310,7 +310,7 @@ class ZooKeeperRightsTest {
 
     /** ZooKeeper accepts any password. A wrong one is a different identity, which has no permissions. */
     @Test
-    void aWrongPasswordIsThatAndIsNotShown() throws Exception {
+    void wrongPasswordIsReportedButNotShown() throws Exception {
         try (LockBackend right = least()) {
             Grant held = acquire(right, "a");
             for (String[] options : List.of(
@@ -336,7 +336,7 @@ class ZooKeeperRightsTest {
     }
 
     @Test
-    void passwordsWork() throws Exception {
+    void passwordsWithSpecialCharactersWork() throws Exception {
         for (String password :
                 List.of("secret", "p@ss:w/rd?#%&= +", "w\u00f6rd\u20ac\ud83d\ude00", "\"'\\ \t$(x)`", "a,b;c")) {
             give(PATH, RIGHTS, "us\u00e9r@x", password);
@@ -359,16 +359,16 @@ class ZooKeeperRightsTest {
 
     /** The server refuses clients that do not log in. */
     @Test
-    void aServerThatDemandsAPassword() throws Exception {
+    void serverThatRequiresALoginWorks() throws Exception {
         try (ZooKeeperServer strict = new ZooKeeperServer("enforce.auth.enabled=true", "enforce.auth.schemes=digest")) {
             try (LockBackend backend =
-                    Taker.open(strict.connectString(), Map.of("user", "u", "password", "p"), CALL_TIMEOUT)) {
+                    ProxiedClient.open(strict.connectString(), Map.of("user", "u", "password", "p"), CALL_TIMEOUT)) {
                 Grant held = acquire(backend, "a");
                 assertThat(backend.renew(List.of(held)).live()).hasSize(1);
                 assertThat(backend.release(held.claim())).isTrue();
             }
             refused(() -> {
-                        try (LockBackend backend = Taker.open(strict.connectString(), Map.of(), CALL_TIMEOUT)) {
+                        try (LockBackend backend = ProxiedClient.open(strict.connectString(), Map.of(), CALL_TIMEOUT)) {
                             acquire(backend, "a");
                         }
                     })

@@ -17,7 +17,7 @@ import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.TcpProxy;
-import dev.mortise.lock.zookeeper.Taker.Answer;
+import dev.mortise.lock.zookeeper.ProxiedClient.RenewalResult;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -53,8 +53,8 @@ class ZooKeeperSessionTest {
     private static ZooKeeper inspector;
 
     private final Holds holds = new Holds();
-    private Taker a;
-    private Taker b;
+    private ProxiedClient a;
+    private ProxiedClient b;
 
     @BeforeAll
     static void open() throws Exception {
@@ -70,12 +70,12 @@ class ZooKeeperSessionTest {
 
     @BeforeEach
     void connect() {
-        a = new Taker(0, holds, List.of(server.port()), Map.of());
-        b = new Taker(1, holds, List.of(server.port()), Map.of());
+        a = new ProxiedClient(0, holds, List.of(server.port()), Map.of());
+        b = new ProxiedClient(1, holds, List.of(server.port()), Map.of());
     }
 
     @AfterEach
-    void judge() throws Exception {
+    void checkHistory() throws Exception {
         try {
             a.heal();
             b.heal();
@@ -86,8 +86,8 @@ class ZooKeeperSessionTest {
         }
     }
 
-    private TcpProxy way() {
-        return a.ways.get(0);
+    private TcpProxy proxy() {
+        return a.proxies.get(0);
     }
 
     private static <T> FutureTask<T> inAThread(Callable<T> work) {
@@ -98,8 +98,8 @@ class ZooKeeperSessionTest {
         return task;
     }
 
-    private FutureTask<Optional<Hold>> waits(Taker taker, Claim claim) throws Exception {
-        FutureTask<Optional<Hold>> wait = inAThread(() -> holds.take(taker.backend, claim, LONGEST));
+    private FutureTask<Optional<Hold>> waits(ProxiedClient client, Claim claim) throws Exception {
+        FutureTask<Optional<Hold>> wait = inAThread(() -> holds.take(client.backend, claim, LONGEST));
         await().atMost(LONGEST).until(() -> !nodes(claim).isEmpty());
         return wait;
     }
@@ -120,20 +120,20 @@ class ZooKeeperSessionTest {
     @RepeatedTest(3)
     void theReplyToAnAcquireIsLost() throws Exception {
         Claim claim = Holds.claim("a", LEASE);
-        a.release(a.sure("warm", LEASE));
-        way().loseReplyTo(bytes -> bytes.contains(claim.owner()));
+        a.release(a.acquireEventually("warm", LEASE));
+        proxy().loseReplyTo(bytes -> bytes.contains(claim.owner()));
         try {
             Hold hold =
                     holds.take(a.backend, claim, Duration.ZERO).orElseThrow(() -> new AssertionError("nobody has it"));
             assertThat(nodes(claim)).hasSize(1);
-            assertThat(a.renew(hold)).isEqualTo(Answer.LIVE);
+            assertThat(a.renew(hold)).isEqualTo(RenewalResult.LIVE);
             assertThat(a.release(hold)).isTrue();
         } catch (LockStoreException e) {
             assertThat(e.mayHaveTakenEffect()).isTrue();
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
         }
         assertThat(nodes(claim)).isEmpty();
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
     }
 
     /**
@@ -141,10 +141,10 @@ class ZooKeeperSessionTest {
      */
     @Test
     void theReplyToAWaitersAcquireIsLost() throws Exception {
-        Hold held = b.sure("a", LEASE);
-        a.release(a.sure("warm", LEASE));
+        Hold held = b.acquireEventually("a", LEASE);
+        a.release(a.acquireEventually("warm", LEASE));
         Claim claim = Holds.claim("a", LEASE);
-        way().loseReplyTo(bytes -> bytes.contains(claim.owner()));
+        proxy().loseReplyTo(bytes -> bytes.contains(claim.owner()));
         FutureTask<Optional<Hold>> wait = inAThread(() -> holds.take(a.backend, claim, LONGEST));
         try {
             wait.get(4, TimeUnit.SECONDS);
@@ -157,67 +157,67 @@ class ZooKeeperSessionTest {
             assertThat(a.release(next)).isTrue();
         } catch (ExecutionException e) {
             assertThat(e).hasCauseInstanceOf(LockStoreException.class);
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
             assertThat(b.release(held)).isTrue();
         }
         assertThat(nodes(claim)).isEmpty();
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
     }
 
     /** The lock becomes free, and the response to the waiter's next request for its own node is lost. */
     @Test
     void theReplyToAConfirmationIsLost() throws Exception {
-        Hold held = b.sure("a", LEASE);
+        Hold held = b.acquireEventually("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
-        way().loseReplyTo(bytes -> bytes.contains(claim.owner()));
+        proxy().loseReplyTo(bytes -> bytes.contains(claim.owner()));
         assertThat(b.release(held)).isTrue();
         try {
             Hold next = wait.get(30, TimeUnit.SECONDS).orElseThrow();
             assertThat(next.token).isGreaterThan(held.token);
-            assertThat(a.renew(next)).isEqualTo(Answer.LIVE);
+            assertThat(a.renew(next)).isEqualTo(RenewalResult.LIVE);
             assertThat(a.release(next)).isTrue();
         } catch (ExecutionException e) {
             assertThat(e).hasCauseInstanceOf(LockStoreException.class);
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
         }
         assertThat(nodes(claim)).isEmpty();
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
     }
 
     /** The outcome of the release is unknown, so it is retried until the store acknowledges it. */
     @RepeatedTest(3)
     void theReplyToAReleaseIsLost() throws Exception {
-        Hold hold = a.sure("a", LEASE);
-        way().loseReplyTo(bytes -> bytes.contains(hold.claim.owner()));
-        a.undone(hold.claim);
-        Taker.stop(hold);
+        Hold hold = a.acquireEventually("a", LEASE);
+        proxy().loseReplyTo(bytes -> bytes.contains(hold.claim.owner()));
+        a.undoUntilAcknowledged(hold.claim);
+        ProxiedClient.stop(hold);
         assertThat(a.backend.release(hold.claim)).as("once more").isFalse();
         assertThat(nodes(hold.claim)).isEmpty();
         // Both this client and another can acquire the lock afterwards.
-        Hold again = a.sure("a", LEASE);
+        Hold again = a.acquireEventually("a", LEASE);
         assertThat(a.release(again)).isTrue();
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
     }
 
     /** The next waiter belongs to the same client as the release whose response is lost. */
     @RepeatedTest(3)
-    void theReplyToAReleaseThatPassesIsLost() throws Exception {
-        Hold held = a.sure("a", LEASE);
+    void theReplyToAReleaseIsLostWhileALocalWaiterIsQueued() throws Exception {
+        Hold held = a.acquireEventually("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
-        way().loseReplyTo(bytes -> bytes.contains(held.claim.owner()));
-        Taker.stop(held);
-        a.undone(held.claim);
+        proxy().loseReplyTo(bytes -> bytes.contains(held.claim.owner()));
+        ProxiedClient.stop(held);
+        a.undoUntilAcknowledged(held.claim);
         grantedOrUndone(wait, claim, held);
     }
 
     /** An interrupt races with the grant. The waiter either gets the lock or leaves no node. */
     @Test
-    void aWaiterIsInterruptedWhenItsTurnComes() throws Exception {
+    void interruptRacesWithTheGrant() throws Exception {
         int granted = 0;
         for (int i = 0; i < 200; i++) {
-            Hold held = a.sure("a", LEASE);
+            Hold held = a.acquireEventually("a", LEASE);
             Claim claim = Holds.claim("a", LEASE);
             FutureTask<Optional<Hold>> wait = new FutureTask<>(() -> holds.take(a.backend, claim, LONGEST));
             Thread waiter = new Thread(wait, "test-call");
@@ -240,7 +240,7 @@ class ZooKeeperSessionTest {
                 assertThat(a.release(next.orElseThrow())).isTrue();
             } catch (ExecutionException e) {
                 assertThat(e).hasCauseInstanceOf(InterruptedException.class);
-                a.undone(claim);
+                a.undoUntilAcknowledged(claim);
             }
             other.join();
             assertThat(nodes(claim)).isEmpty();
@@ -251,15 +251,15 @@ class ZooKeeperSessionTest {
     /** A renewal without a response has an unknown result, and does not end the lease. */
     @Test
     void theReplyToARenewalIsLost() throws Exception {
-        Hold hold = a.sure("a", LEASE);
-        Hold other = a.sure("other", LEASE);
-        way().loseReplyTo(bytes -> bytes.contains(hold.claim.owner()));
-        assertThat(a.renew(List.of(hold, other))).doesNotContain(Answer.ENDED);
+        Hold hold = a.acquireEventually("a", LEASE);
+        Hold other = a.acquireEventually("other", LEASE);
+        proxy().loseReplyTo(bytes -> bytes.contains(hold.claim.owner()));
+        assertThat(a.renew(List.of(hold, other))).doesNotContain(RenewalResult.ENDED);
         await().atMost(LEASE)
                 .until(
                         () -> a.renew(List.of(hold, other)),
-                        answers -> answers.stream().allMatch(answer -> answer == Answer.LIVE));
-        assertThat(Taker.held(hold)).isTrue();
+                        answers -> answers.stream().allMatch(answer -> answer == RenewalResult.LIVE));
+        assertThat(ProxiedClient.held(hold)).isTrue();
         assertThat(a.release(hold)).isTrue();
         assertThat(a.release(other)).isTrue();
     }
@@ -267,31 +267,31 @@ class ZooKeeperSessionTest {
     /** The connection breaks before each of three renewals, and the lease survives. */
     @Test
     void someRenewalsFail() throws Exception {
-        Hold hold = a.sure("a", LEASE);
+        Hold hold = a.acquireEventually("a", LEASE);
         for (int i = 0; i < 3; i++) {
-            way().cut();
-            await().atMost(LEASE).until(() -> a.renew(hold) == Answer.LIVE);
+            proxy().cut();
+            await().atMost(LEASE).until(() -> a.renew(hold) == RenewalResult.LIVE);
         }
-        assertThat(Taker.held(hold)).isTrue();
+        assertThat(ProxiedClient.held(hold)).isTrue();
         assertThat(a.release(hold)).isTrue();
     }
 
     /** The acquire and its undo both arrive after the caller has given up. No node remains. */
     @Test
     @Slow("rule 7.10 under REQUESTS_LATE")
-    void anAcquireArrivesAfterItsCallerHasGoneAway() throws Exception {
-        a.release(a.sure("warm", LEASE));
-        way().requests(TcpProxy.Mode.HOLD);
+    void acquireArrivesAfterItsCallerGaveUp() throws Exception {
+        a.release(a.acquireEventually("warm", LEASE));
+        proxy().requests(TcpProxy.Mode.HOLD);
         Claim claim = Holds.claim("a", LEASE);
         Stopwatch watch = Stopwatch.start();
         assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
                 .isInstanceOf(LockStoreException.class);
-        watch.assertWithin(Taker.CALL_TIMEOUT.plusMillis(500));
+        watch.assertWithin(ProxiedClient.CALL_TIMEOUT.plusMillis(500));
         assertThat(a.undo(claim)).isFalse();
-        way().heal();
-        a.undone(claim);
+        proxy().heal();
+        a.undoUntilAcknowledged(claim);
         nothingIsLeftOf(claim);
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
         // The node must not appear later either.
         long end = System.nanoTime() + Duration.ofSeconds(2).toNanos();
         await().atMost(LONGEST).until(() -> {
@@ -306,8 +306,8 @@ class ZooKeeperSessionTest {
      */
     @Test
     @Slow("rule 6.5 under SERVER_STOPPED and NETWORK_GONE")
-    void aServerThatDoesNotAnswerEndsTheWaitInTime() throws Exception {
-        a.release(a.sure("warm", LEASE));
+    void acquireEndsInTimeWithoutAResponse() throws Exception {
+        a.release(a.acquireEventually("warm", LEASE));
         for (String how : List.of("refused", "black hole", "frozen")) {
             switch (how) {
                 case "refused" -> a.refuse(0);
@@ -320,16 +320,16 @@ class ZooKeeperSessionTest {
                 assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
                         .as(how)
                         .isInstanceOf(LockStoreException.class)
-                        .hasMessageContaining("127.0.0.1:" + way().port());
-                watch.assertWithin(Taker.CALL_TIMEOUT.plusMillis(500));
+                        .hasMessageContaining("127.0.0.1:" + proxy().port());
+                watch.assertWithin(ProxiedClient.CALL_TIMEOUT.plusMillis(500));
             } finally {
                 server.signal("CONT");
                 a.heal();
             }
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
             nothingIsLeftOf(claim);
         }
-        assertThat(a.release(a.sure("a", LEASE))).isTrue();
+        assertThat(a.release(a.acquireEventually("a", LEASE))).isTrue();
     }
 
     /** Connections break repeatedly. Both clients are served afterwards, and no node remains. */
@@ -341,12 +341,12 @@ class ZooKeeperSessionTest {
         Random random = new Random(1);
         for (int i = 0; i < 40; i++) {
             TimeUnit.MILLISECONDS.sleep(random.nextInt(150));
-            (random.nextBoolean() ? a : b).ways.get(0).cut();
+            (random.nextBoolean() ? a : b).proxies.get(0).cut();
         }
         long healed = System.nanoTime();
         await().atMost(LONGEST).until(() -> a.grantedSince(healed) && b.grantedSince(healed));
-        a.rest();
-        b.rest();
+        a.stopWorking();
+        b.stopWorking();
         await().atMost(LONGEST).until(() -> Inspector.ofAll(inspector).isEmpty());
     }
 
@@ -354,41 +354,41 @@ class ZooKeeperSessionTest {
      * Four clients queue for one lock while their connections break. Each is served, and no two hold the lock at once.
      */
     @Test
-    void fourInLineWhileConnectionsBreak() throws Exception {
-        List<Taker> four = new ArrayList<>(List.of(a, b));
+    void fourClientsQueueWhileConnectionsBreak() throws Exception {
+        List<ProxiedClient> four = new ArrayList<>(List.of(a, b));
         try {
-            four.add(new Taker(2, holds, List.of(server.port()), Map.of()));
-            four.add(new Taker(3, holds, List.of(server.port()), Map.of()));
+            four.add(new ProxiedClient(2, holds, List.of(server.port()), Map.of()));
+            four.add(new ProxiedClient(3, holds, List.of(server.port()), Map.of()));
             long end = System.nanoTime() + Duration.ofSeconds(6).toNanos();
             List<FutureTask<Integer>> all = new ArrayList<>();
-            for (Taker taker : four) {
-                all.add(inAThread(() -> inLine(taker, end)));
+            for (ProxiedClient client : four) {
+                all.add(inAThread(() -> acquireRepeatedly(client, end)));
             }
             Random random = new Random(7);
             while (System.nanoTime() - end < 0) {
                 TimeUnit.MILLISECONDS.sleep(random.nextInt(300));
-                four.get(random.nextInt(4)).ways.get(0).cut();
+                four.get(random.nextInt(4)).proxies.get(0).cut();
             }
             for (FutureTask<Integer> each : all) {
                 assertThat(each.get()).isGreaterThan(5);
             }
         } finally {
-            four.subList(2, four.size()).forEach(Taker::close);
+            four.subList(2, four.size()).forEach(ProxiedClient::close);
         }
     }
 
-    private int inLine(Taker taker, long end) throws Exception {
+    private int acquireRepeatedly(ProxiedClient client, long end) throws Exception {
         int count = 0;
         while (System.nanoTime() - end < 0) {
             Claim claim = Holds.claim("line", LEASE);
             try {
-                Hold hold = holds.take(taker.backend, claim, LONGEST)
+                Hold hold = holds.take(client.backend, claim, LONGEST)
                         .orElseThrow(() -> new AssertionError("forgotten: " + claim));
                 TimeUnit.MICROSECONDS.sleep(RANDOM.nextInt(3_000));
-                boolean unused = taker.release(hold);
+                boolean unused = client.release(hold);
                 count++;
             } catch (LockStoreException e) {
-                taker.undone(claim);
+                client.undoUntilAcknowledged(claim);
             }
         }
         return count;
@@ -401,9 +401,9 @@ class ZooKeeperSessionTest {
     void aSessionThatEndsEndsAllItsClaims() throws Exception {
         List<Hold> all = new ArrayList<>();
         for (String name : List.of("a", "b", "c")) {
-            all.add(a.sure(name, LEASE));
+            all.add(a.acquireEventually(name, LEASE));
         }
-        Hold others = b.sure("d", LEASE);
+        Hold others = b.acquireEventually("d", LEASE);
         for (Hold hold : all) {
             for (String path : nodes(hold.claim)) {
                 if (inspector.exists(path, false) != null) {
@@ -413,28 +413,28 @@ class ZooKeeperSessionTest {
         }
         List<Hold> next = new ArrayList<>();
         for (Hold hold : all) {
-            Taker.stop(hold); // The store has ended the hold, as in an eviction.
-            next.add(b.atOnce(hold.claim.name(), LEASE));
+            ProxiedClient.stop(hold); // The store has ended the hold, as in an eviction.
+            next.add(b.acquireNow(hold.claim.name(), LEASE));
         }
         await().atMost(LONGEST)
-                .until(() -> a.renew(all), answers -> answers.stream().allMatch(answer -> answer == Answer.ENDED));
+                .until(() -> a.renew(all), answers -> answers.stream().allMatch(answer -> answer == RenewalResult.ENDED));
         for (Hold hold : all) {
             await().atMost(LONGEST).ignoreExceptions().until(() -> !a.backend.release(hold.claim));
         }
-        assertThat(b.renew(next)).containsOnly(Answer.LIVE);
+        assertThat(b.renew(next)).containsOnly(RenewalResult.LIVE);
         for (Hold hold : next) {
             assertThat(b.release(hold)).isTrue();
         }
-        assertThat(b.renew(others)).isEqualTo(Answer.LIVE);
+        assertThat(b.renew(others)).isEqualTo(RenewalResult.LIVE);
         assertThat(b.release(others)).isTrue();
         // The client continues with a new session.
-        Hold again = a.sure("a", LEASE);
+        Hold again = a.acquireEventually("a", LEASE);
         assertThat(a.release(again)).isTrue();
     }
 
     /** Each lease reports its own loss, and the client keeps working. */
     @Test
-    void eachLeaseOfASessionIsToldOfItsLoss() throws Exception {
+    void eachLeaseOfAnExpiredSessionReportsItsLoss() throws Exception {
         List<Loss> losses = new CopyOnWriteArrayList<>();
         try (LockClient client = LockClient.connect("zookeeper://127.0.0.1:" + server.port())) {
             List<Lease> leases = new ArrayList<>();
@@ -467,15 +467,15 @@ class ZooKeeperSessionTest {
 
     /** A waiter's node ends with its session. The waiter must rejoin the queue or fail, and must not wait forever. */
     @Test
-    void aSessionThatEndsForgetsNoWaiter() throws Exception {
-        Hold held = b.sure("a", LEASE);
+    void waiterWhoseSessionExpiresRejoinsOrFails() throws Exception {
+        Hold held = b.acquireEventually("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
         Inspector.expire(
                 "127.0.0.1:" + server.port(),
                 Inspector.session(inspector, nodes(claim).get(0)));
         // The waiter must not be granted the lock while the other client holds it.
-        assertThat(b.renew(held)).isEqualTo(Answer.LIVE);
+        assertThat(b.renew(held)).isEqualTo(RenewalResult.LIVE);
         try {
             wait.get(2, TimeUnit.SECONDS);
             throw new AssertionError("passed the holder");
@@ -492,38 +492,38 @@ class ZooKeeperSessionTest {
                 assertThat(next.get().token).isGreaterThan(before.token);
                 assertThat(nodes(claim)).hasSize(1);
                 assertThat(b.take(claim.name(), LEASE, Duration.ZERO)).isEmpty();
-                assertThat(a.renew(next.get())).isEqualTo(Answer.LIVE);
+                assertThat(a.renew(next.get())).isEqualTo(RenewalResult.LIVE);
                 assertThat(a.release(next.get())).isTrue();
             } else {
                 throw new AssertionError("a waiter was refused, although it was free");
             }
         } catch (ExecutionException e) {
             assertThat(e).hasCauseInstanceOf(LockStoreException.class);
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
         }
         nothingIsLeftOf(claim);
-        assertThat(b.release(b.atOnce(claim.name(), LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow(claim.name(), LEASE))).isTrue();
     }
 
     /** Another client takes over the session and then closes it. The holder's renewal must report the end. */
     @Test
-    void aSessionThatIsTakenOverIsNotCountedOn() throws Exception {
-        Hold hold = a.sure("a", SHORT.multipliedBy(3));
+    void holdEndsWhenItsSessionIsTakenOverAndClosed() throws Exception {
+        Hold hold = a.acquireEventually("a", SHORT.multipliedBy(3));
         long session = Inspector.session(inspector, nodes(hold.claim).get(0));
         ZooKeeper thief = Inspector.take("127.0.0.1:" + server.port(), session);
         try {
             // Both clients compete for the session. Every renewal's result must still be correct.
             for (int i = 0; i < 5; i++) {
-                Answer unused = a.renew(hold);
+                RenewalResult unused = a.renew(hold);
             }
         } finally {
             thief.close();
         }
-        Taker.stop(hold);
-        Hold next = b.sure("a", LEASE);
+        ProxiedClient.stop(hold);
+        Hold next = b.acquireEventually("a", LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
-        await().atMost(LONGEST).until(() -> a.renew(List.of(hold)).contains(Answer.ENDED));
-        a.undone(hold.claim);
+        await().atMost(LONGEST).until(() -> a.renew(List.of(hold)).contains(RenewalResult.ENDED));
+        a.undoUntilAcknowledged(hold.claim);
         assertThat(b.release(next)).isTrue();
     }
 
@@ -534,37 +534,37 @@ class ZooKeeperSessionTest {
     }
 
     @Test
-    void somebodyDeletesTheHoldersNode() throws Exception {
-        Hold hold = a.sure("a", LEASE);
-        Hold other = a.sure("other", LEASE);
-        Taker.stop(hold);
+    void holdersNodeIsDeleted() throws Exception {
+        Hold hold = a.acquireEventually("a", LEASE);
+        Hold other = a.acquireEventually("other", LEASE);
+        ProxiedClient.stop(hold);
         delete(nodes(hold.claim).get(0));
-        Hold next = b.atOnce("a", LEASE);
+        Hold next = b.acquireNow("a", LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
-        assertThat(a.renew(List.of(hold, other))).containsExactly(Answer.ENDED, Answer.LIVE);
+        assertThat(a.renew(List.of(hold, other))).containsExactly(RenewalResult.ENDED, RenewalResult.LIVE);
         assertThat(a.backend.release(hold.claim)).isFalse();
-        assertThat(b.renew(next)).isEqualTo(Answer.LIVE);
+        assertThat(b.renew(next)).isEqualTo(RenewalResult.LIVE);
         assertThat(b.release(next)).isTrue();
         assertThat(a.release(other)).isTrue();
     }
 
     @Test
-    void somebodyDeletesAWaitersPredecessor() throws Exception {
-        Hold held = b.sure("a", LEASE);
+    void waitersPredecessorIsDeleted() throws Exception {
+        Hold held = b.acquireEventually("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
-        Taker.stop(held);
+        ProxiedClient.stop(held);
         delete(nodes(held.claim).get(0));
         Hold next = wait.get(30, TimeUnit.SECONDS).orElseThrow();
         assertThat(next.token).isGreaterThan(held.token);
-        assertThat(b.renew(List.of(held))).containsOnly(Answer.ENDED);
+        assertThat(b.renew(List.of(held))).containsOnly(RenewalResult.ENDED);
         assertThat(a.release(next)).isTrue();
     }
 
     /** The waiter behind the deleted node must not get the lock while the holder has it. */
     @Test
-    void somebodyDeletesAWaiterInTheMiddle() throws Exception {
-        Hold held = b.sure("a", LEASE);
+    void waiterInTheMiddleIsDeleted() throws Exception {
+        Hold held = b.acquireEventually("a", LEASE);
         Claim middle = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> first = waits(a, middle);
         Claim last = Holds.claim("a", LEASE);
@@ -574,7 +574,7 @@ class ZooKeeperSessionTest {
             second.get(1, TimeUnit.SECONDS);
             throw new AssertionError("passed the holder");
         } catch (TimeoutException e) {
-            assertThat(b.renew(held)).isEqualTo(Answer.LIVE);
+            assertThat(b.renew(held)).isEqualTo(RenewalResult.LIVE);
         }
         assertThat(b.release(held)).isTrue();
         Hold next = second.get(30, TimeUnit.SECONDS).orElseThrow();
@@ -584,8 +584,8 @@ class ZooKeeperSessionTest {
 
     /** ZooKeeper can remove an empty container at any time, even just before a claim's node is created in it. */
     @Test
-    void theParentIsRemovedAgainAndAgain() throws Exception {
-        Hold first = a.sure("reaped", LEASE);
+    void containerIsRemovedRepeatedly() throws Exception {
+        Hold first = a.acquireEventually("reaped", LEASE);
         String node = nodes(first.claim).get(0);
         String parent = node.substring(0, node.lastIndexOf('/'));
         assertThat(a.release(first)).isTrue();
@@ -595,12 +595,12 @@ class ZooKeeperSessionTest {
         int count = 0;
         try {
             while (System.nanoTime() - end < 0 || count < 20) {
-                Taker taker = count++ % 2 == 0 ? a : b;
-                Hold hold = taker.atOnce("reaped", LEASE);
+                ProxiedClient client = count++ % 2 == 0 ? a : b;
+                Hold hold = client.acquireNow("reaped", LEASE);
                 assertThat(hold.token).isGreaterThan(last);
                 last = hold.token;
-                assertThat(taker.renew(hold)).isEqualTo(Answer.LIVE);
-                assertThat(taker.release(hold)).isTrue();
+                assertThat(client.renew(hold)).isEqualTo(RenewalResult.LIVE);
+                assertThat(client.release(hold)).isTrue();
             }
         } finally {
             reaper.cancel(true);
@@ -627,7 +627,7 @@ class ZooKeeperSessionTest {
     /** Two clients compete while the container is removed at random, which restarts its sequence numbers. */
     @Test
     void containerIsRemovedUnderContention() throws Exception {
-        Hold first = a.sure("counted", LEASE);
+        Hold first = a.acquireEventually("counted", LEASE);
         String node = nodes(first.claim).get(0);
         assertThat(a.release(first)).isTrue();
         long end = System.nanoTime() + Duration.ofSeconds(4).toNanos();
@@ -636,7 +636,7 @@ class ZooKeeperSessionTest {
             int count = 0;
             while (System.nanoTime() - end < 0) {
                 TimeUnit.MICROSECONDS.sleep(random.nextInt(20_000));
-                assertThat(b.release(b.sure("counted", LEASE))).isTrue();
+                assertThat(b.release(b.acquireEventually("counted", LEASE))).isTrue();
                 count++;
             }
             return count;
@@ -652,7 +652,7 @@ class ZooKeeperSessionTest {
                     // A later round tries again.
                 }
             }
-            assertThat(a.release(a.sure("counted", LEASE))).isTrue();
+            assertThat(a.release(a.acquireEventually("counted", LEASE))).isTrue();
             count++;
         }
         assertThat(other.get()).isGreaterThan(5);
@@ -664,9 +664,9 @@ class ZooKeeperSessionTest {
     /** Acquires are interrupted at random moments, sometimes twice, and must leave no node. */
     @Test
     void interruptedAcquiresLeaveNothing() throws Exception {
-        way().delayReplies(Duration.ofMillis(3));
+        proxy().delayReplies(Duration.ofMillis(3));
         Random random = new Random(3);
-        Hold held = b.sure("b", LEASE);
+        Hold held = b.acquireEventually("b", LEASE);
         for (int i = 0; i < 60; i++) {
             String name = i % 2 == 0 ? "a" : "b";
             Claim claim = Holds.claim(name, LEASE);
@@ -685,13 +685,13 @@ class ZooKeeperSessionTest {
             } catch (ExecutionException e) {
                 assertThat(e.getCause()).isInstanceOfAny(InterruptedException.class, LockStoreException.class);
             }
-            a.undone(claim);
+            a.undoUntilAcknowledged(claim);
             assertThat(nodes(claim)).isEmpty();
             if (i % 10 == 9) {
-                assertThat(b.renew(held)).isEqualTo(Answer.LIVE);
+                assertThat(b.renew(held)).isEqualTo(RenewalResult.LIVE);
             }
         }
-        assertThat(b.release(b.atOnce("a", LEASE))).isTrue();
+        assertThat(b.release(b.acquireNow("a", LEASE))).isTrue();
         assertThat(b.release(held)).isTrue();
     }
 
@@ -699,7 +699,7 @@ class ZooKeeperSessionTest {
 
     /** Different names are different locks, and no lock's node is inside another's. */
     @Test
-    void namesDoNotMeet() throws Exception {
+    void similarNamesAreSeparateLocks() throws Exception {
         List<String> names = List.of(
                 "x",
                 "x/0",
@@ -744,7 +744,7 @@ class ZooKeeperSessionTest {
                 ".".repeat(512));
         List<Hold> all = new ArrayList<>();
         for (String name : names) {
-            all.add(a.atOnce(name, LEASE));
+            all.add(a.acquireNow(name, LEASE));
         }
         for (String name : names) {
             assertThat(b.take(name, LEASE, Duration.ZERO)).isEmpty();
@@ -752,7 +752,7 @@ class ZooKeeperSessionTest {
         // All locks are below one root node.
         assertThat(inspector.getChildren("/", false)).containsExactlyInAnyOrder("zookeeper", "mortise");
         assertThat(inspector.getChildren("/zookeeper", false)).containsOnly("config", "quota");
-        assertThat(a.renew(all)).containsOnly(Answer.LIVE);
+        assertThat(a.renew(all)).containsOnly(RenewalResult.LIVE);
         for (Hold hold : all) {
             assertThat(a.release(hold)).isTrue();
         }

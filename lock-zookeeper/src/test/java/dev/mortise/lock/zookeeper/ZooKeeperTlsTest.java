@@ -38,7 +38,7 @@ class ZooKeeperTlsTest extends TlsSuite {
     protected LockBackend open(String address, boolean tls, Map<String, String> options, Duration callTimeout) {
         Map<String, String> all = options("tls", String.valueOf(tls), "user", "u", "password", PASSWORD);
         all.putAll(options);
-        return Taker.open(address, all, callTimeout);
+        return ProxiedClient.open(address, all, callTimeout);
     }
 
     @Override

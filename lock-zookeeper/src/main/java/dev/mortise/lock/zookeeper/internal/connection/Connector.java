@@ -171,14 +171,14 @@ public class Connector {
     /**
      * Opens a second handle to an existing session. The new handle has seen no zxid. Does not wait for the connection.
      */
-    Again again(ZooKeeper session, Watcher watcher, Hosts.Listener listener) throws IOException {
+    SecondHandle secondHandle(ZooKeeper session, Watcher watcher, Hosts.Listener listener) throws IOException {
         Hosts provider = provider(listener);
-        return new Again(hosts.get(), session, watcher, provider, config);
+        return new SecondHandle(hosts.get(), session, watcher, provider, config);
     }
 
     /** A second handle, which can disconnect without ending the session. */
-    static final class Again extends ZooKeeper {
-        private Again(String hosts, ZooKeeper session, Watcher watcher, Hosts provider, ZKClientConfig config)
+    static final class SecondHandle extends ZooKeeper {
+        private SecondHandle(String hosts, ZooKeeper session, Watcher watcher, Hosts provider, ZKClientConfig config)
                 throws IOException {
             super(
                     hosts,
@@ -192,7 +192,7 @@ public class Connector {
         }
 
         /** Disconnects, and waits for the handle's threads. */
-        void leave() {
+        void disconnectOnly() {
             cnxn.disconnect();
         }
     }
@@ -201,7 +201,7 @@ public class Connector {
      * Diagnoses why no server accepts this client, which ZooKeeper's client only logs. Connects to each server in
      * sequence.
      */
-    public String whyNot(int millisEach) {
+    public String diagnose(int millisEach) {
         List<String> all = new ArrayList<>();
         boolean secure = Boolean.parseBoolean(config.getProperty(ZKClientConfig.SECURE_CLIENT));
         for (InetSocketAddress each : addresses()) {
@@ -217,7 +217,7 @@ public class Connector {
                 socket.setSoTimeout(millisEach);
                 all.add(
                         secure
-                                ? Tls.whyNot(config, socket, host, each.getPort())
+                                ? Tls.diagnose(config, socket, host, each.getPort())
                                 : server + ": connected, but no session was established; if it requires TLS,"
                                         + " use tls=true");
             } catch (IOException e) {

@@ -24,15 +24,15 @@ public final class Failures {
     private Failures() {}
 
     /** The failure for a request that got no response in time, and so may have taken effect. */
-    public static StoreFailure silence(String why) {
+    public static StoreFailure noResponse(String why) {
         return StoreFailure.unavailable(
                 why, "check that a majority of the servers runs and can be reached", true, null);
     }
 
     /** The failure for an error code from the server or from ZooKeeper's client. */
-    public static StoreFailure answered(int code, String path) {
+    public static StoreFailure ofCode(int code, String path) {
         Code what = Code.get(code);
-        String said = what == null ? "error " + code : what.name();
+        String description = what == null ? "error " + code : what.name();
         String advice = what == null
                 ? "check the server log"
                 : switch (what) {
@@ -55,7 +55,7 @@ public final class Failures {
         boolean effect = what == Code.CONNECTIONLOSS || what == Code.OPERATIONTIMEOUT || what == Code.REQUESTTIMEOUT;
         return new StoreFailure(
                 TEMPORARY.contains(what) ? StoreFailure.Kind.TEMPORARY : StoreFailure.Kind.OTHER,
-                said + " at " + path,
+                description + " at " + path,
                 advice,
                 effect,
                 what == null ? null : KeeperException.create(what, path));

@@ -105,7 +105,7 @@ public final class Hosts implements HostProvider {
         listener.connected();
     }
 
-    /** Always requests a new connection; see {@link SessionState#kick}. */
+    /** Always requests a new connection; see {@link SessionState#dropConnection}. */
     @Override
     public boolean updateServerList(Collection<InetSocketAddress> ignored, InetSocketAddress current) {
         return true;

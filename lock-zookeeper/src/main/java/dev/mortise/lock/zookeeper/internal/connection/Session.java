@@ -46,12 +46,12 @@ public final class Session {
             return code == what.intValue();
         }
 
-        public boolean isFine() {
+        public boolean isOk() {
             return code == Code.OK.intValue();
         }
 
         /** Whether this is a server's response, rather than a failure of the connection or the session. */
-        public boolean isAnswer() {
+        public boolean isResponse() {
             return !is(Code.CONNECTIONLOSS)
                     && !is(Code.SESSIONEXPIRED)
                     && !is(Code.OPERATIONTIMEOUT)
@@ -60,7 +60,7 @@ public final class Session {
         }
 
         /** Whether the outcome is unknown but the session may be alive, so that an idempotent request can be resent. */
-        public boolean isToBeSentAgain() {
+        public boolean isRetryable() {
             return is(Code.CONNECTIONLOSS) || is(Code.OPERATIONTIMEOUT) || is(Code.SESSIONMOVED);
         }
     }
@@ -79,7 +79,7 @@ public final class Session {
     private final AtomicInteger pathBytes = new AtomicInteger();
 
     /** When the keeper last sent a write for this session's waiters. */
-    private volatile long lastBeat;
+    private volatile long lastKeepAlive;
 
     private volatile long lastWrite;
 
@@ -99,7 +99,7 @@ public final class Session {
         this.connector = connector;
         connector.addRotatedLogins(handle, rotatedLogins);
         lastWrite = state.made();
-        lastBeat = state.made();
+        lastKeepAlive = state.made();
     }
 
     public SessionState state() {
@@ -138,8 +138,8 @@ public final class Session {
     /** Writes to a waiter's node if no write has proved the session lately. Does not wait for the response. */
     public void keepAlive(String path, byte[] data, long now) {
         // A slow response is no reason to write again on every tick.
-        if (now - lastWrite > grantedLease() / 3 && now - lastBeat > grantedLease() / 12) {
-            lastBeat = now;
+        if (now - lastWrite > grantedLease() / 3 && now - lastKeepAlive > grantedLease() / 12) {
+            lastKeepAlive = now;
             Object unused = write(path, data);
         }
     }
@@ -167,7 +167,7 @@ public final class Session {
                     stat,
                     children == null ? List.of() : children,
                     data == null ? "" : new String(data, StandardCharsets.UTF_8));
-            if (write && answer.isFine()) {
+            if (write && answer.isOk()) {
                 lastWrite = ticker.getAsLong();
             }
             if (answer.is(Code.NOAUTH)) {
@@ -192,7 +192,7 @@ public final class Session {
     }
 
     /** Creates a container and an ephemeral sequential node in it, atomically. The reply has no {@link Stat}. */
-    public CompletableFuture<Reply> createBoth(String container, String prefix, byte[] data) {
+    public CompletableFuture<Reply> createWithContainer(String container, String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.multi(
                 List.of(
@@ -224,7 +224,7 @@ public final class Session {
     }
 
     /** Creates a persistent node. */
-    public CompletableFuture<Reply> createRoot(String path, byte[] data) {
+    public CompletableFuture<Reply> createPersistent(String path, byte[] data) {
         Sent sent = new Sent(true);
         handle.create(
                 path,
@@ -254,7 +254,7 @@ public final class Session {
     }
 
     /** Removes a watch that is no longer needed. */
-    public void forget(String path, Watcher watcher) {
+    public void removeWatch(String path, Watcher watcher) {
         try {
             handle.removeWatches(path, watcher, WatcherType.Children, true, (code, asked, context) -> {}, null);
         } catch (RuntimeException e) {

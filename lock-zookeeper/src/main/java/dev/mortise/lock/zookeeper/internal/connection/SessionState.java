@@ -28,7 +28,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
     private static final AtomicLong CONNECTIONS = new AtomicLong();
 
     /** The minimum wait for a response before reconnecting, because a reconnection takes up to a second. */
-    private static final long SHORTEST_SILENCE = TimeUnit.MILLISECONDS.toNanos(750);
+    private static final long MIN_RESPONSE_WAIT = TimeUnit.MILLISECONDS.toNanos(750);
 
     private final Connector connector;
     private final LongSupplier ticker;
@@ -49,15 +49,15 @@ public final class SessionState implements Watcher, Hosts.Listener {
     private volatile boolean closed;
     private volatile long connection;
     private volatile long attemptBegun;
-    private volatile long lastAnswer;
-    private volatile long lastKick;
+    private volatile long lastResponse;
+    private volatile long lastDrop;
 
     /** Whether a request was sent since the last one ended, and when the wait for it began. */
     private volatile boolean waiting;
 
     private volatile long waitingSince;
 
-    /** When the connection was lost, or when {@link #askAgain} last ran. */
+    /** When the connection was lost, or when {@link #checkIfExpired} last ran. */
     private volatile long lostAt;
 
     private volatile long disconnectedAt;
@@ -73,8 +73,8 @@ public final class SessionState implements Watcher, Hosts.Listener {
         ticker = context::nanoTime;
         callTimeout = context.callTimeout().toNanos();
         made = ticker.getAsLong();
-        lastAnswer = made;
-        lastKick = made;
+        lastResponse = made;
+        lastDrop = made;
         lostAt = made;
         disconnectedAt = made;
         proof = new SessionProof(tau, Math.max(1, tau / 16));
@@ -116,10 +116,10 @@ public final class SessionState implements Watcher, Hosts.Listener {
     }
 
     /**
-     * Checks a server for the second handle of {@link #askAgain}. That handle must neither end the session before a
+     * Checks a server for the second handle of {@link #checkIfExpired}. That handle must neither end the session before a
      * holder's deadline nor take over a connected session.
      */
-    private boolean mayAskOn(InetSocketAddress server) {
+    private boolean mayCheckOn(InetSocketAddress server) {
         long granted = connected ? 0 : grantedTimeout(server);
         return granted > 0 && !connected && proof.mayShorten(ticker.getAsLong(), granted);
     }
@@ -189,10 +189,10 @@ public final class SessionState implements Watcher, Hosts.Listener {
             expired = true;
             changed();
         }
-        if (reply.isAnswer()) {
+        if (reply.isResponse()) {
             long now = ticker.getAsLong();
-            lastAnswer = now;
-            proof.answered(reply.sent(), now, write && reply.isFine());
+            lastResponse = now;
+            proof.answered(reply.sent(), now, write && reply.isOk());
         }
     }
 
@@ -201,20 +201,20 @@ public final class SessionState implements Watcher, Hosts.Listener {
      * servers may merely be slow, so they get the whole call timeout.
      */
     void leaveIfSilent(long now) {
-        boolean lately = lastKick != made && now - lastKick < 10 * callTimeout;
-        long silence = Math.max(SHORTEST_SILENCE, lately ? callTimeout : callTimeout / 4);
+        boolean lately = lastDrop != made && now - lastDrop < 10 * callTimeout;
+        long maxWait = Math.max(MIN_RESPONSE_WAIT, lately ? callTimeout : callTimeout / 4);
         long since = waitingSince;
-        if (connected && waiting && now - since > silence && now - lastAnswer > silence) {
-            kick(now - silence);
+        if (connected && waiting && now - since > maxWait && now - lastResponse > maxWait) {
+            dropConnection(now - maxWait);
         }
     }
 
     /** Drops the connection, unless it has delivered a response or was dropped after {@code since}. */
-    public void kick(long since) {
-        if (isDead() || lastAnswer - since > 0 || lastKick - since > 0) {
+    public void dropConnection(long since) {
+        if (isDead() || lastResponse - since > 0 || lastDrop - since > 0) {
             return;
         }
-        lastKick = ticker.getAsLong();
+        lastDrop = ticker.getAsLong();
         try {
             handle.updateServerList(connector.hosts());
             // The send thread notices the closed socket only when a request wakes it.
@@ -229,34 +229,34 @@ public final class SessionState implements Watcher, Hosts.Listener {
      * exists. Servers that lost their data silently refuse the first handle, because it has seen a larger zxid. Does
      * not wait.
      */
-    void askAgain(long lostFor) {
+    void checkIfExpired(long lostFor) {
         if (connected || isDead() || !proof.isOpened() || ticker.getAsLong() - lostAt < lostFor) {
             return;
         }
         // The check renews a live session, so the next one waits until it can have expired.
         lostAt = ticker.getAsLong() + proof.timeout();
-        Threads.start("mortise-zookeeper-ask", () -> ask(lostFor));
+        Threads.start("mortise-zookeeper-ask", () -> runExpiryCheck(lostFor));
     }
 
-    private void ask(long nanos) {
-        CompletableFuture<Event.KeeperState> said = new CompletableFuture<>();
-        Connector.Again again;
+    private void runExpiryCheck(long nanos) {
+        CompletableFuture<Event.KeeperState> outcome = new CompletableFuture<>();
+        Connector.SecondHandle secondHandle;
         try {
-            again = connector.again(
+            secondHandle = connector.secondHandle(
                     handle,
                     event -> {
                         if (event.getState() == Event.KeeperState.SyncConnected
                                 || event.getState() == Event.KeeperState.Expired) {
-                            said.complete(event.getState());
+                            outcome.complete(event.getState());
                         }
                     },
-                    this::mayAskOn);
+                    this::mayCheckOn);
         } catch (IOException e) {
             LOG.log(Level.DEBUG, "cannot open a second handle", e);
             return;
         }
         try {
-            if (said.get(nanos, TimeUnit.NANOSECONDS) == Event.KeeperState.Expired) {
+            if (outcome.get(nanos, TimeUnit.NANOSECONDS) == Event.KeeperState.Expired) {
                 expired = true;
                 changed();
             }
@@ -266,7 +266,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
         } catch (InterruptedException | ExecutionException e) {
             LOG.log(Level.DEBUG, "the session check failed", e);
         } finally {
-            again.leave();
+            secondHandle.disconnectOnly();
         }
     }
 
@@ -302,8 +302,8 @@ public final class SessionState implements Watcher, Hosts.Listener {
         return expired || refused || closed;
     }
 
-    public long lastAnswer() {
-        return lastAnswer;
+    public long lastResponse() {
+        return lastResponse;
     }
 
     /** Nanoseconds since an open session lost its connection; zero while it is connected. */

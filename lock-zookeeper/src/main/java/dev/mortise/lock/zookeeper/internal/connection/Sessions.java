@@ -36,7 +36,7 @@ public final class Sessions {
     /** Oldest first. Guarded by {@link #lock}. */
     private final List<Session> sessions = new ArrayList<>();
 
-    private final AtomicBoolean toldOfLease = new AtomicBoolean();
+    private final AtomicBoolean warnedOfLease = new AtomicBoolean();
     private volatile boolean closed;
     private final String store;
     private final String root;
@@ -93,7 +93,7 @@ public final class Sessions {
             try {
                 if (!limit.part(RECHECK).get(connecting.state().opened())
                         && connecting.state().isRefused()) {
-                    throw Failures.answered(Code.AUTHFAILED.intValue(), root);
+                    throw Failures.ofCode(Code.AUTHFAILED.intValue(), root);
                 }
             } catch (TimeoutException e) {
                 // Another session may have opened meanwhile.
@@ -169,7 +169,7 @@ public final class Sessions {
     }
 
     private void warnIfShorter(long lease, Session session) {
-        if (session.grantedLease() < Math.min(lease, session.lease()) && toldOfLease.compareAndSet(false, true)) {
+        if (session.grantedLease() < Math.min(lease, session.lease()) && warnedOfLease.compareAndSet(false, true)) {
             LOG.log(
                     Level.WARNING,
                     store + ": leases of " + lease / 1_000_000 + " ms were requested, but are limited to "
@@ -195,22 +195,22 @@ public final class Sessions {
         return session.proof().end() - now < session.grantedLease() / 10 * 6;
     }
 
-    public Reply answer(Session session, CompletableFuture<Reply> reply, Deadline until)
+    public Reply awaitReply(Session session, CompletableFuture<Reply> reply, Deadline until)
             throws StoreFailure, InterruptedException {
         long asked = context.nanoTime();
         try {
             return until.get(reply);
         } catch (TimeoutException e) {
-            session.state().kick(asked);
-            throw Failures.silence("no answer in time");
+            session.state().dropConnection(asked);
+            throw Failures.noResponse("no answer in time");
         }
     }
 
-    public Reply again(Session session, Supplier<CompletableFuture<Reply>> ask, Deadline until)
+    public Reply sendWithRetries(Session session, Supplier<CompletableFuture<Reply>> request, Deadline until)
             throws StoreFailure, InterruptedException {
         while (true) {
-            Reply reply = answer(session, ask.get(), until);
-            if (!reply.isToBeSentAgain()) {
+            Reply reply = awaitReply(session, request.get(), until);
+            if (!reply.isRetryable()) {
                 return reply;
             }
             waitForConnection(session, until);
@@ -220,7 +220,7 @@ public final class Sessions {
     public void waitForConnection(Session session, Deadline until) throws StoreFailure, InterruptedException {
         long left = until.left();
         if (left <= 0) {
-            throw Failures.silence("no connection in time");
+            throw Failures.noResponse("no connection in time");
         }
         requireOpen();
         session.state().awaitConnected(Math.min(left, 100_000_000));
@@ -246,7 +246,7 @@ public final class Sessions {
     }
 
     /** Checks on silent and disconnected sessions, and closes idle ones. Does not wait for a response. */
-    public void tend(long now) {
+    public void maintain(long now) {
         List<Session> done = new ArrayList<>();
         List<Session> kept;
         lock.lock();
@@ -259,13 +259,13 @@ public final class Sessions {
         }
         for (Session session : kept) {
             session.state().leaveIfSilent(now);
-            session.state().askAgain(callTimeout);
+            session.state().checkIfExpired(callTimeout);
         }
         done.forEach(session -> closeElsewhere(session, callTimeout));
     }
 
     private boolean isIdle(Session session, long now) {
-        return isOpen(session) && now - session.state().lastAnswer() > Math.max(session.grantedLease(), callTimeout);
+        return isOpen(session) && now - session.state().lastResponse() > Math.max(session.grantedLease(), callTimeout);
     }
 
     /** Closes on a new thread, because closing waits for the server. */

@@ -112,7 +112,7 @@ public final class Tls {
      * @param socket a connected socket with a read timeout
      * @return the outcome and a suggested remedy
      */
-    static String whyNot(ZKClientConfig config, Socket socket, String host, int port) {
+    static String diagnose(ZKClientConfig config, Socket socket, String host, int port) {
         String server = host + ":" + port;
         TlsFailures failures = new TlsFailures(config.getProperty(IDENTITY + ".location") != null, "tls=false");
         boolean done = false;

@@ -23,7 +23,7 @@ class SessionProofTest extends VirtualTimeProperty {
     private int extended;
 
     /** Messages in flight. They are delivered in sending order, and not before their arrival time. */
-    private static final class Way {
+    private static final class Channel {
         private final List<long[]> items = new ArrayList<>();
         private long last;
 
@@ -42,18 +42,18 @@ class SessionProofTest extends VirtualTimeProperty {
     private static final int READ = 2;
 
     /** A way to compute the session's end: the real proof, or a wrong one. */
-    private interface Judge {
+    private interface Estimator {
         void answered(long sent, long at, boolean write);
 
         long end();
     }
 
     /** Returns how long before its proved end the session expired, or zero or less if it did not expire early. */
-    private static long worst(long seed, boolean leaderPauses, Judge judge) {
+    private static long worst(long seed, boolean leaderPauses, Estimator estimator) {
         SplittableRandom random = new SplittableRandom(seed);
-        Way toFollower = new Way();
-        Way toLeader = new Way();
-        Way toClient = new Way();
+        Channel toFollower = new Channel();
+        Channel toLeader = new Channel();
+        Channel toClient = new Channel();
         List<Long> sentAt = new ArrayList<>();
         List<Boolean> writes = new ArrayList<>();
         long touchedAtLeader = 0;
@@ -64,13 +64,13 @@ class SessionProofTest extends VirtualTimeProperty {
         long promised = TIMEOUT;
         long worst = Long.MIN_VALUE;
         long spread = 1 + random.nextLong(250);
-        long nextAsk = random.nextLong(50);
-        long asks = 1 + random.nextLong(400);
+        long nextRequest = random.nextLong(50);
+        long maxGap = 1 + random.nextLong(400);
         boolean cut = false;
         for (long now = 0; now < 12_000; now++) {
             // The client stops sending at 9,000, so the session expires and the last proved end is tested.
-            if (now >= nextAsk && now < 9_000) {
-                nextAsk = now + 1 + random.nextLong(asks);
+            if (now >= nextRequest && now < 9_000) {
+                nextRequest = now + 1 + random.nextLong(maxGap);
                 boolean write = random.nextInt(3) > 0;
                 sentAt.add(now);
                 writes.add(write);
@@ -127,33 +127,33 @@ class SessionProofTest extends VirtualTimeProperty {
             }
             for (long[] item = toClient.take(now); item != null; item = toClient.take(now)) {
                 int number = (int) item[2] - 1;
-                judge.answered(sentAt.get(number), now, writes.get(number));
-                promised = Math.max(promised, judge.end());
+                estimator.answered(sentAt.get(number), now, writes.get(number));
+                promised = Math.max(promised, estimator.end());
             }
         }
         fromLeader.items.clear();
         return worst;
     }
 
-    private static Way fromLeader = new Way();
+    private static Channel fromLeader = new Channel();
 
     private static long delay(SplittableRandom random, long spread, boolean cut) {
         return 1 + random.nextLong(spread) + (cut ? random.nextLong(2_000) : 0);
     }
 
-    private static long worstOf(java.util.function.Supplier<Judge> judges, boolean leaderPauses) {
+    private static long worstOf(java.util.function.Supplier<Estimator> estimators, boolean leaderPauses) {
         long worst = Long.MIN_VALUE;
         for (long seed = 0; seed < SEEDS; seed++) {
-            fromLeader = new Way();
-            worst = Math.max(worst, worst(seed, leaderPauses, judges.get()));
+            fromLeader = new Channel();
+            worst = Math.max(worst, worst(seed, leaderPauses, estimators.get()));
         }
         return worst;
     }
 
-    private static Judge proof() {
+    private static Estimator proof() {
         SessionProof proof = new SessionProof(HALF_TICK + 5, 1);
         proof.opened(0, TIMEOUT);
-        return new Judge() {
+        return new Estimator() {
             @Override
             public void answered(long sent, long at, boolean write) {
                 proof.answered(sent, at, write);
@@ -168,9 +168,9 @@ class SessionProofTest extends VirtualTimeProperty {
 
     /** The proof also holds when the leader pauses, because it sends the overdue ping as soon as it resumes. */
     @Property(tries = 2 * SEEDS, seed = "1")
-    void theSessionNeverEndsBeforeItIsPromisedTo(@ForAll("seeds") long seed, @ForAll boolean leaderPauses) {
-        fromLeader = new Way();
-        Judge proof = proof();
+    void sessionNeverEndsBeforeItsProvedEnd(@ForAll("seeds") long seed, @ForAll boolean leaderPauses) {
+        fromLeader = new Channel();
+        Estimator proof = proof();
         assertThat(worst(seed, leaderPauses, proof)).isLessThanOrEqualTo(0);
         extended += proof.end() > TIMEOUT ? 1 : 0;
     }
@@ -184,7 +184,7 @@ class SessionProofTest extends VirtualTimeProperty {
     @Test
     void aWriteAloneProvesNothing() {
         assertThat(worstOf(
-                        () -> new Judge() {
+                        () -> new Estimator() {
                             private long end = TIMEOUT;
 
                             @Override
@@ -203,9 +203,9 @@ class SessionProofTest extends VirtualTimeProperty {
 
     /** Two writes one ping interval apart are not enough, because the response to that ping may still be in flight. */
     @Test
-    void norDoTwo() {
+    void twoWritesProveNothing() {
         assertThat(worstOf(
-                        () -> new Judge() {
+                        () -> new Estimator() {
                             private final List<long[]> answered = new ArrayList<>();
                             private long end = TIMEOUT;
 
@@ -229,7 +229,7 @@ class SessionProofTest extends VirtualTimeProperty {
     }
 
     @Test
-    void aNewSessionLivesFromItsConnectionOn() {
+    void newSessionCountsFromItsConnectionAttempt() {
         SessionProof proof = new SessionProof(100, 1);
         assertThat(proof.isOpened()).isFalse();
         proof.opened(-50, 1000);
@@ -248,7 +248,7 @@ class SessionProofTest extends VirtualTimeProperty {
 
     /** The ticker may start at any value, and may overflow. */
     @Test
-    void theTickerMayRunOver() {
+    void tickerMayOverflow() {
         long start = Long.MAX_VALUE - 100;
         SessionProof proof = new SessionProof(100, 1);
         proof.opened(start - 50, 1000);

@@ -25,18 +25,18 @@ import java.util.stream.Collectors;
  * A test client with its own proxy to each server. It acquires, renews and releases locks, either continuously or when
  * a test calls it. It uses the backend as the engine does, and records its holds in {@link Holds}.
  */
-final class Taker implements AutoCloseable {
+final class ProxiedClient implements AutoCloseable {
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
     /** The result of renewing one lease. */
-    enum Answer {
+    enum RenewalResult {
         LIVE,
         ENDED,
         UNKNOWN
     }
 
     final int number;
-    final List<TcpProxy> ways = new ArrayList<>();
+    final List<TcpProxy> proxies = new ArrayList<>();
     final LockBackend backend;
     private final Holds holds;
     private volatile Thread worker;
@@ -45,12 +45,12 @@ final class Taker implements AutoCloseable {
     /** The start time of the last acquire that was granted. */
     private volatile long granted = Long.MIN_VALUE;
 
-    Taker(int number, Holds holds, List<Integer> ports, Map<String, String> options) {
+    ProxiedClient(int number, Holds holds, List<Integer> ports, Map<String, String> options) {
         this.number = number;
         this.holds = holds;
         try {
             for (int port : ports) {
-                ways.add(new TcpProxy(port));
+                proxies.add(new TcpProxy(port));
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -67,28 +67,28 @@ final class Taker implements AutoCloseable {
 
     /** Returns the addresses of this client's proxies. */
     String connectString() {
-        return ways.stream().map(way -> "127.0.0.1:" + way.port()).collect(Collectors.joining(","));
+        return proxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).collect(Collectors.joining(","));
     }
 
     /** Silently holds all traffic to and from this server until {@link #heal}. */
     void blackHole(int server) {
-        ways.get(server).requests(TcpProxy.Mode.HOLD);
-        ways.get(server).replies(TcpProxy.Mode.HOLD);
+        proxies.get(server).requests(TcpProxy.Mode.HOLD);
+        proxies.get(server).replies(TcpProxy.Mode.HOLD);
     }
 
     /** Resets the connections to this server, and refuses new ones. */
     void refuse(int server) {
-        ways.get(server).refuse(true);
-        ways.get(server).cut();
+        proxies.get(server).refuse(true);
+        proxies.get(server).cut();
     }
 
     void heal() {
-        ways.forEach(TcpProxy::heal);
+        proxies.forEach(TcpProxy::heal);
     }
 
     /** Refuses connections to all other servers. */
     void only(int server) {
-        for (int i = 0; i < ways.size(); i++) {
+        for (int i = 0; i < proxies.size(); i++) {
             if (i != server) {
                 refuse(i);
             }
@@ -102,9 +102,9 @@ final class Taker implements AutoCloseable {
     }
 
     /** Acquires the lock, and retries for up to a minute. */
-    Hold sure(String name, Duration lease) throws InterruptedException {
+    Hold acquireEventually(String name, Duration lease) throws InterruptedException {
         long limit = System.nanoTime() + Duration.ofSeconds(60).toNanos();
-        LockStoreException silence = null;
+        LockStoreException lastFailure = null;
         while (System.nanoTime() - limit < 0) {
             Claim claim = Holds.claim(name, lease);
             try {
@@ -113,15 +113,15 @@ final class Taker implements AutoCloseable {
                     return hold.get();
                 }
             } catch (LockStoreException e) {
-                silence = e;
+                lastFailure = e;
             }
-            undone(claim);
+            undoUntilAcknowledged(claim);
         }
-        throw new AssertionError("not granted: " + name, silence);
+        throw new AssertionError("not granted: " + name, lastFailure);
     }
 
     /** Acquires a lock that must be free. */
-    Hold atOnce(String name, Duration lease) throws InterruptedException {
+    Hold acquireNow(String name, Duration lease) throws InterruptedException {
         return take(name, lease, Duration.ZERO).orElseThrow(() -> new AssertionError("not free: " + name));
     }
 
@@ -135,28 +135,28 @@ final class Taker implements AutoCloseable {
     }
 
     /** Renews and records the result. {@code ENDED} also covers a hold whose deadline had already passed. */
-    Answer renew(Hold hold) {
+    RenewalResult renew(Hold hold) {
         boolean live;
         try {
             live = holds.renew(backend, hold);
         } catch (LockStoreException e) {
-            return Answer.UNKNOWN;
+            return RenewalResult.UNKNOWN;
         }
-        return live ? Answer.LIVE : held(hold) ? Answer.UNKNOWN : Answer.ENDED;
+        return live ? RenewalResult.LIVE : held(hold) ? RenewalResult.UNKNOWN : RenewalResult.ENDED;
     }
 
     /** Renews all holds in one call, without recording the results. */
-    List<Answer> renew(List<Hold> all) {
+    List<RenewalResult> renew(List<Hold> all) {
         Renewal renewal;
         try {
             renewal = backend.renew(all.stream().map(hold -> hold.grant).toList());
         } catch (LockStoreException e) {
-            return all.stream().map(hold -> Answer.UNKNOWN).toList();
+            return all.stream().map(hold -> RenewalResult.UNKNOWN).toList();
         }
         return all.stream()
                 .map(hold -> has(renewal.live(), hold)
-                        ? Answer.LIVE
-                        : has(renewal.ended(), hold) ? Answer.ENDED : Answer.UNKNOWN)
+                        ? RenewalResult.LIVE
+                        : has(renewal.ended(), hold) ? RenewalResult.ENDED : RenewalResult.UNKNOWN)
                 .toList();
     }
 
@@ -169,7 +169,7 @@ final class Taker implements AutoCloseable {
         try {
             return holds.release(backend, hold);
         } catch (LockStoreException e) {
-            undone(hold.claim);
+            undoUntilAcknowledged(hold.claim);
             return false;
         }
     }
@@ -187,7 +187,7 @@ final class Taker implements AutoCloseable {
     // Continuous load
 
     /** Starts a thread that acquires these names at random, and holds each for less or more than one lease. */
-    Taker work(List<String> names, Duration lease) {
+    ProxiedClient work(List<String> names, Duration lease) {
         worker = new Thread(
                 () -> {
                     try {
@@ -212,11 +212,11 @@ final class Taker implements AutoCloseable {
         try {
             hold = holds.take(backend, claim, Duration.ofMillis(500));
         } catch (LockStoreException e) {
-            undone(claim);
+            undoUntilAcknowledged(claim);
             return;
         }
         if (hold.isEmpty()) {
-            undone(claim); // The lock was held by another client, or was granted too late to be relied on.
+            undoUntilAcknowledged(claim); // The lock was held by another client, or was granted too late to be relied on.
             return;
         }
         granted = asked;
@@ -236,17 +236,17 @@ final class Taker implements AutoCloseable {
         while (System.nanoTime() - until < 0 && held(hold) && !end) {
             TimeUnit.MILLISECONDS.sleep(2);
             if (System.nanoTime() - next >= 0) {
-                Answer answer = renew(hold);
-                if (answer == Answer.ENDED) {
+                RenewalResult answer = renew(hold);
+                if (answer == RenewalResult.ENDED) {
                     return;
                 }
-                next = System.nanoTime() + (answer == Answer.LIVE ? third : 20_000_000);
+                next = System.nanoTime() + (answer == RenewalResult.LIVE ? third : 20_000_000);
             }
         }
     }
 
     /** Retries the release until the store acknowledges it, as the engine does. */
-    void undone(Claim claim) throws InterruptedException {
+    void undoUntilAcknowledged(Claim claim) throws InterruptedException {
         long limit = System.nanoTime() + Duration.ofSeconds(60).toNanos();
         while (!undo(claim)) {
             TimeUnit.MILLISECONDS.sleep(20);
@@ -268,7 +268,7 @@ final class Taker implements AutoCloseable {
         return granted != Long.MIN_VALUE && granted - moment > 0;
     }
 
-    void rest() throws InterruptedException {
+    void stopWorking() throws InterruptedException {
         end = true;
         if (worker != null) {
             worker.join();
@@ -282,6 +282,6 @@ final class Taker implements AutoCloseable {
     public void close() {
         end = true;
         backend.close();
-        ways.forEach(TcpProxy::close);
+        proxies.forEach(TcpProxy::close);
     }
 }
