@@ -66,8 +66,8 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     /** Probes the store, reads its minimum lease and starts the keeper. Closes this backend on failure. */
     EtcdBackend opened() {
         boolean succeeded = false;
-        try (Deadline limit =
-                Deadline.uninterruptible(settings.budget().compareTo(MIN_OPEN_TIMEOUT) < 0 ? MIN_OPEN_TIMEOUT : settings.budget())) {
+        try (Deadline limit = Deadline.uninterruptible(
+                settings.budget().compareTo(MIN_OPEN_TIMEOUT) < 0 ? MIN_OPEN_TIMEOUT : settings.budget())) {
             versions = requests.transport().probe(limit);
             // Fails if the user may not read the keys.
             requests.read(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1), limit);

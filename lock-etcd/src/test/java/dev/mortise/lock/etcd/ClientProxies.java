@@ -33,7 +33,9 @@ final class ClientProxies implements AutoCloseable {
     }
 
     String uri() {
-        return proxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).collect(Collectors.joining(",", "etcd://", ""));
+        return proxies.stream()
+                .map(proxy -> "127.0.0.1:" + proxy.port())
+                .collect(Collectors.joining(",", "etcd://", ""));
     }
 
     /** Opens a new client through the proxies. {@link #close} closes it. */

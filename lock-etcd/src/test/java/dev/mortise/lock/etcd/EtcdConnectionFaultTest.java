@@ -669,7 +669,8 @@ class EtcdConnectionFaultTest {
         await().atMost(Duration.ofSeconds(30)).until(() -> server.metric("etcd_debugging_mvcc_watcher_total") == 0);
         int leases = server.leases();
         for (int round = 0; round < (THOROUGH ? 3 : 1); round++) {
-            LockBackend client = ClientProxies.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
+            LockBackend client =
+                    ClientProxies.connect("etcd://127.0.0.1:" + server.port(), Duration.ofSeconds(3), Map.of());
             List<Hold> all = new ArrayList<>();
             for (int i = 0; i < 20; i++) {
                 all.add(holds.sure(client, name + "-" + i, Duration.ofSeconds(2)));
@@ -742,8 +743,9 @@ class EtcdConnectionFaultTest {
             });
             acceptor.start();
             int port = closingServer.getLocalPort();
-            LockStoreException e = unanswered(() -> ClientProxies.connect("etcd://127.0.0.1:" + port, CALL_TIMEOUT, Map.of())
-                    .close());
+            LockStoreException e =
+                    unanswered(() -> ClientProxies.connect("etcd://127.0.0.1:" + port, CALL_TIMEOUT, Map.of())
+                            .close());
             assertThat(e.getMessage()).contains("127.0.0.1:" + port);
             assertThat(connections.get()).as("connections in a call").isBetween(1, 50);
         }

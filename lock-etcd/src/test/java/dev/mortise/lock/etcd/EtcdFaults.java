@@ -69,8 +69,8 @@ class EtcdFaults implements Faults {
     @Override
     public BooleanSupplier loseReply() {
         return TcpProxy.loseReplyTo(
-                request ->
-                        request.contains("tck~") || LEASE_REQUEST.matcher(request).find(),
+                request -> request.contains("tck~")
+                        || LEASE_REQUEST.matcher(request).find(),
                 networks);
     }
 

@@ -133,7 +133,8 @@ final class EtcdStore implements Store {
     private String hosts(int first) {
         List<String> all = new ArrayList<>();
         for (int i = 0; i < delayingProxies.size(); i++) {
-            all.add("127.0.0.1:" + delayingProxies.get((first + i) % delayingProxies.size()).port());
+            all.add("127.0.0.1:"
+                    + delayingProxies.get((first + i) % delayingProxies.size()).port());
         }
         return String.join(",", all);
     }

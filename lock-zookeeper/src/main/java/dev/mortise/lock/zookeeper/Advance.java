@@ -98,7 +98,9 @@ final class Advance {
         byte[] data = (to + " " + by.owner()).getBytes(StandardCharsets.UTF_8);
         Reply reply = sessions.awaitReply(
                 session,
-                existing == null ? session.createPersistent(path, data) : session.write(path, data, existing.getVersion()),
+                existing == null
+                        ? session.createPersistent(path, data)
+                        : session.write(path, data, existing.getVersion()),
                 limit);
         if (!reply.isResponse()) {
             inDoubt = true;

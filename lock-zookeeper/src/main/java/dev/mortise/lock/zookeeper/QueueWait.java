@@ -90,8 +90,8 @@ final class QueueWait {
                 return refused();
             }
             // If the predecessor belongs to this client, its release lists the queue, so one watch is enough.
-            boolean all =
-                    ahead.size() <= Predecessors.MAX_WATCHED && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
+            boolean all = ahead.size() <= Predecessors.MAX_WATCHED
+                    && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
             Predecessors watched = new Predecessors(
                     path,
                     (all ? ahead : List.of(before))

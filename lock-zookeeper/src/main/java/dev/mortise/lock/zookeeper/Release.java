@@ -105,7 +105,8 @@ final class Release {
     }
 
     /** Retries the delete until the deadline. Returns whether the claim certainly has no node left. */
-    boolean removeWithRetries(ClaimState state, Deadline limit, boolean dropped) throws StoreFailure, InterruptedException {
+    boolean removeWithRetries(ClaimState state, Deadline limit, boolean dropped)
+            throws StoreFailure, InterruptedException {
         while (true) {
             Removal removal = tryToRemove(state, limit);
             if (removal != null && removal.known) {
@@ -139,7 +140,8 @@ final class Release {
         }
     }
 
-    private void awaitRetry(ClaimState state, Removal removal, Deadline limit) throws StoreFailure, InterruptedException {
+    private void awaitRetry(ClaimState state, Removal removal, Deadline limit)
+            throws StoreFailure, InterruptedException {
         Session session = state.session();
         Code code = Code.get(removal.code);
         boolean broken = code == Code.CONNECTIONLOSS

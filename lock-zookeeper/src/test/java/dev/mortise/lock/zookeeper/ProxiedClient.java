@@ -216,7 +216,8 @@ final class ProxiedClient implements AutoCloseable {
             return;
         }
         if (hold.isEmpty()) {
-            undoUntilAcknowledged(claim); // The lock was held by another client, or was granted too late to be relied on.
+            undoUntilAcknowledged(
+                    claim); // The lock was held by another client, or was granted too late to be relied on.
             return;
         }
         granted = asked;

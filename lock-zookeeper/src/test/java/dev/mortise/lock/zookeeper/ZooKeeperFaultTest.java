@@ -277,7 +277,9 @@ class ZooKeeperFaultTest {
                     }
                     try {
                         TimeUnit.NANOSECONDS.sleep(
-                                answer == RenewalResult.LIVE ? hold.claim.lease().toNanos() / 3 : 20_000_000);
+                                answer == RenewalResult.LIVE
+                                        ? hold.claim.lease().toNanos() / 3
+                                        : 20_000_000);
                     } catch (InterruptedException e) {
                         return;
                     }

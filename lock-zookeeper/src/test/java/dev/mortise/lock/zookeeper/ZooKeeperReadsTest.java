@@ -89,11 +89,15 @@ class ZooKeeperReadsTest {
             backend = ZooKeeperBackend.open(
                     "told",
                     new Connector(
-                            () -> "127.0.0.1:" + proxy.port(), List.of(), new ZKClientConfig(), Rights.parse("", false)) {
+                            () -> "127.0.0.1:" + proxy.port(),
+                            List.of(),
+                            new ZKClientConfig(),
+                            Rights.parse("", false)) {
                         @Override
                         public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider)
                                 throws IOException {
-                            return new RecordingZooKeeper(hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
+                            return new RecordingZooKeeper(
+                                    hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
                         }
                     },
                     "",
@@ -436,7 +440,8 @@ class ZooKeeperReadsTest {
         }
         a.eventsToLose.set(1);
         FutureTask<Grant> wait = a.waits(claim());
-        await().atMost(LONGEST).until(() -> a.count() >= 2 + (waitersAhead < Predecessors.MAX_WATCHED ? waitersAhead + 2 : 1));
+        await().atMost(LONGEST)
+                .until(() -> a.count() >= 2 + (waitersAhead < Predecessors.MAX_WATCHED ? waitersAhead + 2 : 1));
 
         b.release(held);
         for (FutureTask<Grant> each : ahead) {

@@ -417,7 +417,9 @@ class ZooKeeperSessionTest {
             next.add(b.acquireNow(hold.claim.name(), LEASE));
         }
         await().atMost(LONGEST)
-                .until(() -> a.renew(all), answers -> answers.stream().allMatch(answer -> answer == RenewalResult.ENDED));
+                .until(
+                        () -> a.renew(all),
+                        answers -> answers.stream().allMatch(answer -> answer == RenewalResult.ENDED));
         for (Hold hold : all) {
             await().atMost(LONGEST).ignoreExceptions().until(() -> !a.backend.release(hold.claim));
         }

@@ -92,7 +92,8 @@ public final class Failures {
             return rejected(server, description, "check user and password", failure);
         }
         if (lower.contains("permission denied")) {
-            return rejected(server, description, "grant the user the permissions listed in docs/stores/etcd.md", failure);
+            return rejected(
+                    server, description, "grant the user the permissions listed in docs/stores/etcd.md", failure);
         }
         if (lower.contains("database space exceeded")) {
             // etcd applies the write that exceeds the quota, and then reports this error.
@@ -128,7 +129,11 @@ public final class Failures {
                         failure);
             }
             default -> {
-                return failed(server, description.isEmpty() ? status.toString() : description, "check the server log", failure);
+                return failed(
+                        server,
+                        description.isEmpty() ? status.toString() : description,
+                        "check the server log",
+                        failure);
             }
         }
     }

@@ -185,7 +185,8 @@ public final class GrpcTransport implements Transport {
     @Override
     public KeyWatch watch(KeyRange keys, KeyWatch.DeletionListener listener) {
         return subscribe(
-                WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())), listener);
+                WatchCreateRequest.newBuilder().setKey(Ops.bytes(keys.start())).setRangeEnd(Ops.bytes(keys.end())),
+                listener);
     }
 
     private KeyWatch subscribe(WatchCreateRequest.Builder request, KeyWatch.@Nullable DeletionListener listener) {

@@ -156,7 +156,8 @@ public final class JetcdTransport implements Transport {
     }
 
     /** Waits for a response to a request that is not retried. */
-    public static <T> T awaitResponse(CompletableFuture<T> future, Deadline limit) throws StoreFailure, InterruptedException {
+    public static <T> T awaitResponse(CompletableFuture<T> future, Deadline limit)
+            throws StoreFailure, InterruptedException {
         try {
             T response = limit.await(future);
             if (response == null) {

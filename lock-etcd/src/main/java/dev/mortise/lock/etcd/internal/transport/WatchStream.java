@@ -61,7 +61,8 @@ final class WatchStream implements StreamObserver<WatchResponse> {
             }
             for (Event event : response.getEventsList()) {
                 if (listener != null) {
-                    listener.deleted(event.getKv().getKey().toStringUtf8(), event.getKv().getModRevision());
+                    listener.deleted(
+                            event.getKv().getKey().toStringUtf8(), event.getKv().getModRevision());
                 }
                 keyWatch.fire();
             }
