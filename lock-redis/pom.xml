@@ -39,7 +39,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- The Redis test servers, which other modules use too. -->
+            <!-- Publishes the Redis test servers for the tests of other modules. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

@@ -52,7 +52,13 @@ final class Acquisition {
         this.replication = replication;
     }
 
-    /** The grant, or else the holder's remaining milliseconds (negative if the queue was full); and the send time. */
+    /**
+     * The response to one acquire request.
+     *
+     * @param grant null if the lock is held
+     * @param rest the holder's remaining milliseconds, negated if the queue was full
+     * @param sent the ticker's reading before the request was sent
+     */
     private record Reply(@Nullable Grant grant, long rest, long sent) {}
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
@@ -95,7 +101,7 @@ final class Acquisition {
                     if (!subscriber.subscribe(
                             waiter, end.part(settings.context().callTimeout()))) {
                         requireOpen(keys, claim, inLine);
-                        // Without notifications, the engine's polling beats sleeping for the whole lease.
+                        // Without notifications, polling by the engine is faster than sleeping for the whole lease.
                         if (!inLine) {
                             return Attempt.held(PAUSE, rest);
                         }
@@ -104,14 +110,14 @@ final class Acquisition {
                     // A release before the subscription was missed, so retry.
                     continue;
                 }
-                // A key ends after its last millisecond.
+                // A key expires only after its last millisecond.
                 long token = waiters.await(waiter, end, rest.plusMillis(1).toNanos());
                 if (Thread.interrupted()) {
                     throw new InterruptedException();
                 }
                 requireOpen(keys, claim, inLine);
                 if (token > 0) {
-                    // The lock was passed to the last request, so the lease began after its send.
+                    // A release passed the lock to the last request, so the lease began after that was sent.
                     return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, reply.sent()));
                 }
             }
@@ -191,8 +197,8 @@ final class Acquisition {
     }
 
     /**
-     * Pipelines the release and the next local waiter's acquire. Only releases if other clients wait, because they
-     * would starve, or if a grant needs replicas.
+     * Pipelines the release and the next local waiter's acquire. Sends only the release if other clients are waiting,
+     * because they would starve, or if a grant needs replicas.
      */
     boolean releaseAndAcquire(Claim claim, Claim next, Consumer<Attempt> passed) {
         StoredLayout keys = settings.keys(claim.name());
@@ -278,7 +284,9 @@ final class Acquisition {
     }
 
     /**
-     * @param wants as in {@link #tryOnce}
+     * Returns the arguments of {@code acquire.lua}.
+     *
+     * @param wants the queue entry, as for {@link #tryOnce}
      */
     private List<String> acquireWords(String owner, long lease, @Nullable String wants) {
         List<String> words = new ArrayList<>(5);
@@ -288,7 +296,8 @@ final class Acquisition {
         if (wants != null) {
             words.add(wants);
             if (settings.replicas() == 0 && !settings.slotted()) {
-                // A release cannot wait for replicas, nor count subscribers on other Cluster nodes.
+                // Allows a hand-off. A release can neither wait for replicas nor count the subscribers on other Cluster
+                // nodes.
                 words.add("given");
             }
         }

@@ -8,7 +8,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Remembers the names that other clients wait for, so that this client does not starve them. Thread-safe. */
 final class Contention {
-    /** The head start of other clients after a release: about one round trip. */
+    /** The head start that other clients get after a release, in nanoseconds: about one round trip. */
     private static final long HEAD_START = TimeUnit.MILLISECONDS.toNanos(1);
 
     /** How long a release's report of other waiters stays valid. */
@@ -26,7 +26,10 @@ final class Contention {
         this.waiters = waiters;
     }
 
-    /** Waits out the head start, within the patience. The releasing client would otherwise always win. */
+    /**
+     * Waits for the end of the other clients' head start, within the patience. The releasing client would otherwise
+     * always win.
+     */
     void letOthersFirst(StoredLayout keys, Deadline patience) throws InterruptedException {
         Long until = othersFirst.isEmpty() ? null : othersFirst.remove(keys.channel());
         if (until != null) {
@@ -34,7 +37,7 @@ final class Contention {
         }
     }
 
-    /** Records the reply of {@code release.lua}. */
+    /** Records whether other clients are waiting, according to the result of {@code release.lua}. */
     void noteWhoWaits(StoredLayout keys, long ended) {
         boolean others = ended < 0 || (ended > 1 && ended - 1 > (waiters.isSubscribed(keys.channel()) ? 1 : 0));
         if (others) {

@@ -23,7 +23,7 @@ final class Listing {
     private static final String START = "0";
     private static final int KEYS_PER_SCAN = 1000;
 
-    /** Small enough for the socket's buffer, also with the longest names. */
+    /** Keeps a pipeline small enough for the socket's buffer, even with the longest names. */
     private static final int READS_PER_PIPELINE = 16;
 
     private record Page(HostAndPort server, String cursor, List<String> names) {}
@@ -103,7 +103,7 @@ final class Listing {
             List<Object> replies = call(slot, (connection, wait) -> connection.exchange(wait, requests));
             for (int i = 0; i < batch.size() && found.size() < limit; i++) {
                 String name = batch.get(i);
-                // After an error reply, a call of its own loads the script, follows the redirect, or throws.
+                // After an error reply, a separate call loads the script, follows the redirect, or throws.
                 Optional<Holder> holder = replies.get(i) instanceof List<?> reply ? decode(reply) : holder(name);
                 holder.ifPresent(each -> found.put(name, each));
             }

@@ -23,7 +23,7 @@ import redis.clients.jedis.Protocol;
 import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 
-/** Looks, when a store is opened, whether a server can keep locks at all. What it may not look at, it says. */
+/** Checks at connect that the servers are suitable for locks, and logs any check that a server does not allow. */
 final class Probe {
     private static final Logger LOG = System.getLogger(Probe.class.getName());
 
@@ -34,8 +34,10 @@ final class Probe {
     private boolean warnedOfEviction;
 
     /**
-     * @param replicas how many are needed
-     * @param cluster whether it is known that there may be several servers
+     * Creates the probe for one connect.
+     *
+     * @param replicas how many replicas each master must have
+     * @param cluster whether the client is configured for a Cluster
      */
     Probe(String store, int replicas, boolean cluster) {
         this.store = store;
@@ -48,7 +50,7 @@ final class Probe {
             throws StoreFailure, InterruptedException {
         Collection<HostAndPort> all = servers.discover(limit.part(callTimeout));
         Deadline wait = limit.part(callTimeout);
-        // One that hangs leaves the others their share.
+        // Each server gets only a share of the time, so that one that hangs cannot use it all.
         Duration share = all.size() == 1 ? callTimeout : callTimeout.dividedBy(Math.min(4, all.size() + 1));
         int looked = 0;
         StoreFailure silent = null;
@@ -83,7 +85,10 @@ final class Probe {
         }
     }
 
-    /** Returns null if the server refuses the command, closes the connection at it, or ignores it, as proxies do. */
+    /**
+     * Sends an optional command. Returns null if the server refuses it, closes the connection or does not respond, as
+     * some proxies do.
+     */
     private static @Nullable Object advisory(TimedConnection connection, Deadline wait, CommandArguments request)
             throws StoreFailure {
         try {
@@ -166,7 +171,10 @@ final class Probe {
         }
     }
 
-    /** Before 6.2, scripts and ACLs are not what this builds on. Valkey tells a version of Redis, too. */
+    /**
+     * Rejects versions before 6.2, whose scripts and ACLs lack features that the backend needs. Valkey also reports a
+     * Redis version.
+     */
     private static void requireVersion(String server, Map<String, String> facts) throws StoreFailure {
         String version = facts.getOrDefault("redis_version", "");
         String[] parts = version.split("\\.", -1);

@@ -24,13 +24,13 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * Locks in one Redis. A claim is a key with an owner and a token, which expires by the server's clock. Each operation
- * is one atomic script.
+ * The backend for a single Redis server, Sentinel or Cluster. A claim is a key with an owner and a token, which expires
+ * by the server's clock. Each operation is one atomic script.
  *
  * <p>Tokens need no permanent counter: a new one exceeds the last token of the past day, and is at least the server's
  * clock in microseconds.
  *
- * <p>An acquire that arrives after its release finds a marker and takes nothing.
+ * <p>An acquire that arrives after its release finds the owner's released key and takes nothing.
  */
 final class RedisBackend implements LockBackend, ServerVersions {
 
@@ -47,7 +47,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
                     StoreEvent.FAILOVER,
                     StoreEvent.STORE_CLOCK_STEP)
             .leases(Settings.SHORTEST_LEASE, Settings.LONGEST_LEASE, Duration.ofMillis(1))
-            // One millisecond is added by the scripts, and a key ends when its millisecond is over.
+            // The scripts add one millisecond to a lease, and a key expires only after its last millisecond.
             .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0
                     ? Duration.ofMillis(150)
                     : lease.plusMillis(50))
@@ -85,7 +85,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         connections.start(subscriber::maintain);
     }
 
-    /** Looks whether the store can be used at all; closes this if not. */
+    /** Runs the probe and returns this backend. Closes the backend if the probe fails. */
     RedisBackend probed(Probe probe) {
         boolean fine = false;
         // One call timeout to discover the servers, and one to check them.
@@ -146,7 +146,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         return acquisition.adopt(held, heir);
     }
 
-    /** For tests. */
+    /** Whether a head start for other clients is recorded for this name. Only tests call this. */
     boolean letsOthersFirst(String name) {
         return contention.letsOthersFirst(settings.keys(name));
     }

@@ -23,23 +23,25 @@ import redis.clients.jedis.providers.ConnectionProvider;
 import redis.clients.jedis.util.Pool;
 
 /**
- * Locks over the application's own Jedis client, of version 6.0 to 8.
+ * Creates backends that use the application's own Jedis client, version 6.0 to 8.x.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(RedisLocks.over(jedis)).build();
  * }</pre>
  *
- * <p>Each call borrows a connection for one exchange and gives it back; nothing that Jedis itself would send again is sent
- * again. While somebody waits for a lock, one more connection is borrowed for the messages that tell of releases; neither
- * holding a lock nor a further waiter costs another. So let the pool be larger by some: work under a lock that waits for a
- * connection of the same pool cannot renew. A call ends within the call timeout whatever the client's own timeouts are. It
- * borrows on another thread, which costs some microseconds; {@code LockClient.connect("redis://...")} does not.
+ * <p>Each call borrows a connection for one exchange and then returns it. The retries of Jedis are bypassed, so a
+ * request with an unknown outcome is never resent. While any thread waits for a lock, and for a few seconds afterwards,
+ * one more connection is borrowed for release notifications. Held locks and further waiters need no connection of their
+ * own. Leave some spare connections in the pool: a lease cannot be renewed while the application uses all of them.
  *
- * <p>The client stays the caller's, and is not closed. Its keys and the format are those of {@code redis://}: users of
- * both exclude each other.
+ * <p>A request ends within the call timeout, regardless of the Jedis client's own timeouts. Connections are borrowed on
+ * another thread, which costs some microseconds per call; {@code LockClient.connect("redis://...")} avoids that cost.
+ *
+ * <p>The backend never closes the Jedis client. It uses the same keys and format as {@code redis://}, so clients of
+ * both kinds exclude each other.
  */
 public final class RedisLocks {
-    /** The longest that a client gives a call by itself. */
+    /** The longest call timeout that a {@code LockClient} chooses by default. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private static final String STORE = "Redis by the application's Jedis client";
@@ -47,7 +49,8 @@ public final class RedisLocks {
     private RedisLocks() {}
 
     /**
-     * Locks with the prefix {@code mortise}, for the default lease of 30 seconds or longer ones.
+     * Creates a backend with the key prefix {@code mortise} and a call timeout of 3 seconds, which suits the default
+     * lease of 30 seconds and longer ones.
      *
      * @see #over(UnifiedJedis, String, BackendContext)
      */
@@ -56,14 +59,17 @@ public final class RedisLocks {
     }
 
     /**
-     * Locks over one server or a Cluster. Connects at once.
+     * Creates a backend for a single server or a Cluster. Connects and checks the servers before it returns.
      *
-     * @param client a {@code RedisClient}, {@code JedisPooled}, {@code RedisClusterClient} or {@code JedisCluster}; other
-     *     clients show nobody their connections: for these, pass their {@link ConnectionProvider}
-     * @param prefix what all keys begin with, the same for all who shall exclude each other: 1 to 64 letters, digits and
-     *     {@code . _ : / -}
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
-     * @throws dev.mortise.lock.LockStoreException if the store cannot be used; says what to do
+     * @param client a {@code RedisClient}, {@code JedisPooled}, {@code RedisClusterClient} or {@code JedisCluster}.
+     *     Other clients do not expose their connections, so pass their {@link ConnectionProvider} instead
+     * @param prefix the prefix of all keys, which must be the same for all clients that share locks: 1 to 64 letters,
+     *     digits and {@code . _ : / -}
+     * @param context the lock client's ticker and call timeout. The timeout should be at most a quarter of the shortest
+     *     lease
+     * @throws IllegalArgumentException if the prefix is invalid, or the client does not expose its connections
+     * @throws dev.mortise.lock.LockStoreException if the store or the version of Jedis cannot be used; the message
+     *     gives the remedy
      */
     public static LockBackend over(UnifiedJedis client, String prefix, BackendContext context) {
         Objects.requireNonNull(client, "client");
@@ -82,9 +88,10 @@ public final class RedisLocks {
     }
 
     /**
-     * The same for what such a client is made with: for Sentinel a {@code SentineledConnectionProvider}.
+     * Creates a backend from the connection provider of a Jedis client, such as a {@code SentineledConnectionProvider}
+     * for Sentinel. Connects and checks the servers before it returns.
      *
-     * @param connections stays the caller's, and is not closed
+     * @param connections the application's provider, which the backend never closes
      * @see #over(UnifiedJedis, String, BackendContext)
      */
     public static LockBackend over(ConnectionProvider connections, String prefix, BackendContext context) {

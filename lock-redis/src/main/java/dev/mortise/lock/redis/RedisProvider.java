@@ -22,8 +22,9 @@ import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.HostAndPort;
 
 /**
- * Opens locks in one Redis: {@code redis://host}, {@code rediss://host} with TLS, {@code redis+sentinel://h1,h2,h3/master},
- * {@code redis+cluster://h1,h2,h3}. Found by its scheme; not for users.
+ * The provider for Redis URIs: {@code redis://host}, {@code rediss://host} for TLS,
+ * {@code redis+sentinel://h1,h2,h3/master} and {@code redis+cluster://h1,h2,h3}. Mortise finds it by the URI's scheme,
+ * so applications do not use this class directly.
  */
 public final class RedisProvider implements BackendProvider {
     private static final String ONE = "redis";
@@ -53,7 +54,7 @@ public final class RedisProvider implements BackendProvider {
     private static final Option<String> SENTINEL_PASSWORD =
             Option.secret("sentinel-password", "Password for the sentinels, if they require one.");
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public RedisProvider() {}
 
     @Override

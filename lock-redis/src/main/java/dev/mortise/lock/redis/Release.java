@@ -21,14 +21,14 @@ import redis.clients.jedis.exceptions.JedisException;
 final class Release {
     private static final Logger LOG = System.getLogger(Release.class.getName());
 
-    /** How long a request may be delayed in the network. The markers of release.lua last as long. */
+    /** The longest assumed network delay of a request, in nanoseconds. A released key lasts equally long. */
     private static final long ON_ITS_WAY = TimeUnit.MINUTES.toNanos(10);
 
     private final AtomicBoolean toldOfSilence = new AtomicBoolean();
 
     /**
-     * Queued owners with an unanswered request, and when it must have arrived. Their release leaves a marker, so that
-     * the late request cannot retake the lock.
+     * Queued owners with a request that got no response, and the time by which it must have arrived. Their release
+     * writes a released key, so that the late request cannot take the lock again.
      */
     private final Map<String, Long> unanswered = new ConcurrentHashMap<>();
 
@@ -56,10 +56,10 @@ final class Release {
     }
 
     /**
-     * Leaves the queue now. The engine's release may come after the lock was passed to this waiter, and never comes
-     * after a close.
+     * Removes a waiter from the queue immediately. The engine's release may come only after the lock was passed to this
+     * waiter, and never comes after a close.
      *
-     * @return whether the store acknowledged
+     * @return whether the store acknowledged the release
      */
     boolean tryRelease(Claim claim) {
         try {
@@ -104,7 +104,7 @@ final class Release {
         unanswered.put(owner, now + ON_ITS_WAY);
     }
 
-    /** The release as one command of a pipeline. */
+    /** Builds the release as one command of a pipeline. */
     CommandArguments request(StoredLayout keys, String owner) {
         return Script.RELEASE.run(releaseKeys(keys, owner), releaseWords(keys, owner));
     }

@@ -65,13 +65,14 @@ final class RenewalBatch {
     }
 
     /**
-     * Runs in the background even for one server, because the write of a long pipeline can block. Once one server has
-     * responded, the others get a quarter of the call timeout; their leases then stay unknown.
+     * Renews each server's leases in a background task, even if there is only one server, because the write of a long
+     * pipeline can block. Once one server has responded, the others get a quarter of the call timeout; their leases
+     * then stay unknown.
      */
     private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
             throws StoreFailure, InterruptedException {
         BackgroundTasks background = connections.background();
-        // Slightly shorter, so that the caller learns the cause of a timeout.
+        // The tasks get a slightly shorter limit, so that the caller learns the cause of a timeout.
         Deadline limit = Deadline.after(wait.left() / 16 * 15);
         List<CompletableFuture<?>> calls = new ArrayList<>();
         for (List<Asked> group : groups) {
@@ -93,7 +94,10 @@ final class RenewalBatch {
         return settings.context().callTimeout().dividedBy(4);
     }
 
-    /** A lease that is redirected twice stays unknown until the next renewal. */
+    /**
+     * Renews the leases and follows one redirect. A lease that is redirected twice stays unknown until the next
+     * renewal.
+     */
     private void renewAndFollow(List<Asked> group, Deadline wait, Answers answers) {
         Map<Redirect, List<Asked>> redirected = renewAt(null, group, wait, answers);
         // Confirmed renewals must not wait long for the rest.
@@ -202,7 +206,9 @@ final class RenewalBatch {
         }
 
         /**
-         * @throws StoreFailure if nothing is known of any lease
+         * Returns the results so far.
+         *
+         * @throws StoreFailure if no lease has a result
          */
         synchronized Renewal result(int asked) throws StoreFailure {
             if (live.isEmpty() && ended.isEmpty() && asked > 0) {

@@ -83,7 +83,9 @@ final class Replicas {
                 null);
     }
 
-    /** Uses half of the remaining time, and leaves the rest for a release. */
+    /**
+     * Returns how many replicas acknowledged. Waits for half of the remaining time, and leaves the rest for a release.
+     */
     private long waitForReplicas(TimedConnection connection, Deadline wait) {
         long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
         Object answer = connection.exchange(

@@ -23,7 +23,7 @@ record Settings(String store, String prefix, int replicas, boolean slotted, Back
         return slotted ? keys.slot() : 0;
     }
 
-    /** The lease in whole milliseconds, rounded up and raised to the shortest. */
+    /** Returns the lease in milliseconds, rounded up, and at least {@link #SHORTEST_LEASE}. */
     static long leaseMillis(Claim claim) {
         if (claim.lease().compareTo(LONGEST_LEASE) > 0) {
             throw new IllegalArgumentException("lease must be at most " + LONGEST_LEASE + ": " + claim.lease());

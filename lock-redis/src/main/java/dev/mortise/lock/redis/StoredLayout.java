@@ -6,11 +6,11 @@ import java.util.regex.Pattern;
 import redis.clients.jedis.util.JedisClusterCRC16;
 
 /**
- * What a lock's name is called in the store. All keys of a name have the same part in braces, so a Cluster keeps them on
- * one server.
+ * The keys and the channel of one lock name. They all have the same hash tag (the part in braces), so a Cluster keeps
+ * them on one server.
  */
 final class StoredLayout {
-    /** What stands before everything that Mortise keeps, if nothing else is asked for. */
+    /** The default prefix of all keys and channels. */
     static final String PREFIX = "mortise";
 
     private static final Pattern PREFIXES = Pattern.compile("[A-Za-z0-9._:/-]{1,64}");
@@ -49,7 +49,7 @@ final class StoredLayout {
         return NameEncoding.encode(name, "{}");
     }
 
-    /** The {@code SCAN} pattern for the lock keys of all names with this start. */
+    /** The {@code SCAN} pattern for the lock keys of all names that begin with {@code start}. */
     static String lockPattern(String prefix, String start) {
         return prefix + ":{" + encode(start).replaceAll("[*?\\[\\]\\\\]", "\\\\$0") + "*}:lock";
     }
@@ -60,32 +60,38 @@ final class StoredLayout {
                 .filter(name -> of(prefix, name).lock().equals(key));
     }
 
-    /** {@code format:value:owner}; never expires. */
+    /** The key of the name's mark. It holds {@code format:value:owner} and never expires. */
     String mark() {
         return stem + "mark";
     }
 
-    /** {@code format:lease:token:owner} of the live claim; ends with it. */
+    /**
+     * The key of the live claim. It holds {@code format:lease:token:owner} and one line per waiter, and expires with
+     * the lease.
+     */
     String lock() {
         return stem + "lock";
     }
 
-    /** {@code format:token} of the last grant; ends a day after it. */
+    /** The fence key. It holds {@code format:token} of the last grant, and expires a day after that grant. */
     String fence() {
         return stem + "fence";
     }
 
-    /** There for some minutes after this owner was released when it had nothing. */
+    /**
+     * The owner's released key, which stops a delayed acquire. A release writes it for ten minutes if the owner held
+     * nothing, or may still have a request in flight.
+     */
     String released(String owner) {
         return stem + "released:" + owner;
     }
 
-    /** Where releases are told of. */
+    /** The channel for release notifications. */
     String channel() {
         return stem + "free";
     }
 
-    /** Which part of a Cluster keeps it. */
+    /** The Cluster slot of all keys of this name. */
     int slot() {
         return JedisClusterCRC16.getSlot(stem);
     }

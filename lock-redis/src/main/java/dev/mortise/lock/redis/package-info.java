@@ -1,4 +1,7 @@
-/** Locks in one Redis, for coordination that may fail now and then. */
+/**
+ * Locks in a single Redis server, Sentinel or Cluster. They are best effort: a restart or failover can give a lock two
+ * holders.
+ */
 @NullMarked
 package dev.mortise.lock.redis;
 

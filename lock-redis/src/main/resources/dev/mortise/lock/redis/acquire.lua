@@ -1,12 +1,15 @@
--- Takes a free lock, or gives the same claim its lease anew; who waits gets a place in line.
--- KEYS[1] the lock, KEYS[2] its fence, KEYS[3] the mark that this owner has been released already
--- ARGV[1] the owner, ARGV[2] the lease in milliseconds, ARGV[3] one more millisecond: the server counts from the start of the
---         current one, ARGV[4] if given: client:question of who waits, or nothing for who does not any more, ARGV[5] if given:
---         a release may give him the lock
--- Returns the token as text: granted
---         a number: somebody else's, for so many milliseconds at most unless it is renewed; below zero: and the line is full
---         {'released'}: this owner was released before, so this request comes too late
---         {'format', value}: what is there is not of this format
+-- Takes a free lock, or restarts the lease if this owner already holds it. Otherwise it can add the owner to the queue.
+-- The lock's value is "1:LEASE:TOKEN:OWNER", followed by a line "OWNER CLIENT:REQUEST:LEASE:SINCE" for each waiter.
+--
+-- KEYS  1 the lock, 2 its fence, 3 the owner's released key
+-- ARGV  1 the owner, 2 the lease in milliseconds
+--       3 the lease plus 1, because the server counts from the start of the current millisecond
+--       4 optional: "CLIENT:REQUEST" to join the queue, or '' to leave it
+--       5 optional: if present, a release may pass the lock to this waiter
+-- Returns  the token as text: granted
+--          a number: another owner holds the lock for this many more milliseconds; negated if the queue is full
+--          {'released'}: the owner was already released, so this request is too late
+--          {'format', value}: a stored value has an unknown format
 local known = redis.call('MGET', KEYS[1], KEYS[2], KEYS[3])
 local held = known[1]
 if held then
@@ -17,7 +20,7 @@ if held then
   if owner ~= ARGV[1] then
     local full = false
     if ARGV[4] then
-      -- Nobody would take him out of the line again.
+      -- No later release would remove this owner from the queue.
       if known[3] then
         return {'released'}
       end
@@ -30,7 +33,7 @@ if held then
         end
         place = '\n' .. ARGV[1] .. ' ' .. ARGV[4] .. ':' .. ARGV[2] .. ':' .. since
       end
-      -- He keeps the place that he has.
+      -- A waiter that is already queued keeps its position.
       local first, last = string.find(line, '\n' .. ARGV[1] .. ' ', 1, true)
       full = not first and #line + #place > 4000
       if first then
@@ -43,7 +46,7 @@ if held then
       end
     end
     local rest = redis.call('PTTL', KEYS[1])
-    -- No holder was promised more than one lease from now, so the clock was set back, or somebody took the end away.
+    -- No holder was promised more than one lease from now, so the clock was set back or the expiry was removed.
     if rest < 0 or rest > lease + 1 then
       rest = lease + 1
       redis.call('PEXPIRE', KEYS[1], rest)
@@ -56,27 +59,27 @@ end
 if known[3] then
   return {'released'}
 end
--- The clock is the floor, so that tokens grow even when the fence is lost, or old. As text: a number would be written
--- 1.79599e+15.
+-- A token is at least the clock, so that tokens grow even if the fence is lost or old. It is built as text, because Lua
+-- would format the number as 1.79599e+15.
 local time = redis.call('TIME')
 local token = time[1] .. string.sub('00000' .. time[2], -6)
 local fence = known[2]
 if not fence then
-  -- MGET is silent about keys of another type, GET is not.
+  -- MGET returns nil for a key of another type. GET raises the error.
   redis.call('GET', KEYS[2])
 elseif #fence ~= #token + 2 or fence >= '1:' .. token then
-  -- The clock was set back, or this is no fence.
+  -- The fence is not below the clock, or it has an unknown format.
   local last = tonumber(string.match(fence, '^1:(%d+)$'))
-  -- From 2^53 on, numbers of Lua are no longer whole ones.
+  -- Lua's numbers are exact only below 2^53.
   if not last or last >= 9007199254740991 then
     return {'format', fence}
   end
   token = string.format('%.0f', math.max(last + 1, tonumber(token)))
 end
--- The fence first: if the server refuses the next write, no token was given.
+-- Write the fence first, so that no token is granted without it if the server refuses a write.
 redis.call('SET', KEYS[2], '1:' .. token, 'PX', '86400000')
 if not redis.call('SET', KEYS[1], '1:' .. ARGV[2] .. ':' .. token .. ':' .. ARGV[1], 'PX', ARGV[3], 'NX') then
-  -- It is there, and is no text, about which MGET is silent: GET is not.
+  -- The key exists with another type, for which MGET returned nil. GET raises the error.
   redis.call('GET', KEYS[1])
 end
 return token

@@ -1,8 +1,10 @@
--- Puts the heir in the place of a live claim, with a new token.
--- KEYS[1] the lock, KEYS[2] its fence, KEYS[3] the mark that the heir has been released already
--- ARGV[1] the owner and ARGV[2] the token that are held, ARGV[3] the heir's owner, ARGV[4] its lease in milliseconds,
--- ARGV[5] the channel
--- Returns the heir's token as text, {'none'}, or {'format', value}
+-- Replaces a live claim with the heir's, under a new token. A repeated call restarts the lease and keeps that token.
+--
+-- KEYS  1 the lock, 2 its fence, 3 the heir's released key
+-- ARGV  1 the current owner, 2 its token, 3 the heir, 4 the heir's lease in milliseconds, 5 the release channel
+-- Returns  the heir's token as text: adopted
+--          {'none'}: the claim has ended, or the heir was already released
+--          {'format', value}: a stored value has an unknown format
 local held = redis.call('GET', KEYS[1])
 if not held then
   return {'none'}
@@ -29,7 +31,7 @@ if owner ~= ARGV[3] then
 end
 redis.call('SET', KEYS[1], '1:' .. ARGV[4] .. ':' .. token .. ':' .. ARGV[3] .. line, 'PX', ARGV[4] + 1)
 if line ~= '' and tonumber(ARGV[4]) < tonumber(lease) then
-  -- Who waits would come back only when the longer lease would have ended.
+  -- Wake the waiters, which might otherwise sleep past the end of the shorter lease.
   redis.pcall('PUBLISH', ARGV[5], '')
 end
 return token

@@ -1,7 +1,10 @@
--- Compares and sets the mark of a name.
--- KEYS[1] the mark
--- ARGV[1] the owner, ARGV[2] from, ARGV[3] to
--- Returns {} if this owner has set the mark, {the mark as text} if it is refused, or {'format', value}
+-- Sets the mark of a name to "to", unless it is above "from".
+--
+-- KEYS  1 the mark
+-- ARGV  1 the owner, 2 from, 3 to
+-- Returns  {}: this owner has set the mark, in this call or an earlier one
+--          {the mark as text}: refused
+--          {'format', value}: the stored value has an unknown format
 local stored = redis.call('GET', KEYS[1])
 local mark, owner = '0', ''
 if stored then

@@ -1,6 +1,9 @@
--- Who holds a lock, for people.
--- KEYS[1] the lock
--- Returns {owner, token, milliseconds left, the lease in milliseconds}, {} (free), or {'format', value}
+-- Reads the holder of a lock, for diagnostics.
+--
+-- KEYS  1 the lock
+-- Returns  {owner, token, remaining milliseconds, lease in milliseconds}: held
+--          {}: free
+--          {'format', value}: the stored value has an unknown format
 local held = redis.call('GET', KEYS[1])
 if not held then
   return {}

@@ -1,11 +1,13 @@
--- Ends the claim of this owner, live or in line, and no other's. Who is first in line gets the lock; or else all who wait are
--- told that it is free.
--- KEYS[1] the lock, KEYS[2] the mark that this owner has been released, KEYS[3] the fence
--- ARGV[1] the owner, ARGV[2] the channel, ARGV[3] if given: an acquire of his may be on its way although he has the lock
--- Returns 0: there was no live claim
---         1 or more: one was ended, and so many clients less one were told
---         -1: one was ended, and the lock is now that of somebody who waited
---         text: a live claim was ended, and why nobody could be woken
+-- Ends this owner's claim, whether it holds the lock or is queued. Passes the lock to the first waiter if possible, and
+-- otherwise frees it and notifies all waiters.
+--
+-- KEYS  1 the lock, 2 the owner's released key, 3 the fence
+-- ARGV  1 the owner, 2 the release channel
+--       3 optional: if present, an acquire of this owner may still be in flight, even if the owner holds the lock
+-- Returns  0: the owner did not hold the lock
+--          n >= 1: released; n - 1 clients were notified
+--          -1: released, and passed to the first waiter
+--          text: released, but the notification failed with this error
 local held = redis.call('GET', KEYS[1])
 local owner, line
 if held then
@@ -13,8 +15,8 @@ if held then
 end
 local live = owner == ARGV[1]
 if not live or ARGV[3] then
-  -- Its acquire may still be on the way, and must find the door shut when it arrives. Without the mark this is no release, not
-  -- even where there is no memory for either: there may be some again by then. The caller repeats it.
+  -- The released key stops an acquire that is still in flight. If the server is out of memory, the release must fail
+  -- here, because there may be memory again when the acquire arrives. The caller retries.
   redis.call('SET', KEYS[2], '1', 'PX', '600000')
 end
 if not live then
@@ -36,19 +38,20 @@ if next and since ~= '0' then
   local token = time[1] .. string.sub('00000' .. time[2], -6)
   local age = token - since
   last = tonumber(last)
-  -- Not if he asked long ago: his lease counts from then, and he may have been stopped since. He is told to ask again.
+  -- Hand off only if the waiter's last request is recent. Its lease counts from that request, and its process may have
+  -- been paused since. Otherwise it is notified below, and retries.
   if age >= 0 and age <= math.min(1000000, lease * 100) and last < 9007199254740990 then
     if last >= tonumber(token) then
       token = string.format('%.0f', last + 1)
     end
     local channel = string.match(KEYS[1], '^[^{]*') .. 'to:' .. client
-    -- PUBLISH counts as well, but too late: who listens at a replica is told, and not counted.
+    -- Count the subscribers first. The result of PUBLISH comes too late, and omits subscribers at replicas.
     local heard = redis.pcall('PUBSUB', 'NUMSUB', channel)
     if not heard['err'] and heard[2] > 0 and not redis.pcall('SET', KEYS[3], '1:' .. token, 'PX', '86400000')['err'] then
       redis.call('SET', KEYS[1], '1:' .. lease .. ':' .. token .. ':' .. next .. others, 'PX', lease + 1)
       if type(redis.pcall('PUBLISH', channel, question .. ' ' .. token .. ' ' .. next)) == 'number' then
         if others ~= '' and tonumber(lease) < tonumber(before) then
-          -- They would come back only when the longer lease would have ended.
+          -- Wake the other waiters, which might otherwise sleep past the end of the shorter lease.
           redis.pcall('PUBLISH', ARGV[2], '')
         end
         return -1
@@ -57,7 +60,7 @@ if next and since ~= '0' then
   end
 end
 redis.call('DEL', KEYS[1])
--- It has been released, whether or not this user may publish.
+-- The lock is released even if this user may not publish.
 local told = redis.pcall('PUBLISH', ARGV[2], (string.gsub(line, '\n[^ ]+ (%x+)[%d:]*', '%1 ')))
 if type(told) == 'table' then
   return told['err']

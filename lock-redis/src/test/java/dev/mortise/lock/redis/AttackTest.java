@@ -24,8 +24,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /**
- * Clients that hold, renew, hand over, give up and forget, over networks that cut, delay, hold back and lose, with a server
- * that is stopped for moments: for some seconds, from a seed that is told. Nobody looks at a clock of the server.
+ * A randomised stress test. For a few seconds, clients acquire, renew, hand over, release and abandon locks, while the
+ * network cuts, delays and drops traffic and the server is paused. Failures report the seed. No check uses the server's
+ * clock.
  */
 @ExtendWith(QuietLog.class)
 @RealTime
@@ -34,7 +35,7 @@ class AttackTest {
     private static final Duration CALL_TIMEOUT = Duration.ofMillis(300);
     private static final List<String> NAMES = List.of("one", "two");
 
-    /** The time in which somebody counted on a lock: as short as he knew it. */
+    /** The interval in which a holder relied on a lock, and the time at which it requested the lock. */
     private record Hold(String name, long token, long asked, long from, long to) {}
 
     private final List<Hold> holds = Collections.synchronizedList(new ArrayList<>());
@@ -46,7 +47,7 @@ class AttackTest {
         return grant.since() + lease - (lease / 100 + 2_000_000);
     }
 
-    /** One client's life. */
+    /** Runs one client thread until the test ends. */
     private void live(RedisBackend backend, Random random) {
         while (!over) {
             String name = NAMES.get(random.nextInt(NAMES.size()));
@@ -76,7 +77,7 @@ class AttackTest {
         long from = System.nanoTime();
         long to = from;
         for (int i = random.nextInt(4); i >= 0; i--) {
-            // Often short, so that waiters are given the lock by releases.
+            // Many holds are short, so that releases pass the lock to waiters.
             TimeUnit.MILLISECONDS.sleep(random.nextInt(random.nextBoolean() ? 8 : 120));
             long now = System.nanoTime();
             if (now - deadline(grant) >= 0) {
@@ -88,7 +89,7 @@ class AttackTest {
             try {
                 Renewal renewal = backend.renew(List.of(grant));
                 if (!renewal.ended().isEmpty()) {
-                    // Told of the loss before the deadline: within what is declared, nobody else ends a lease.
+                    // None of the injected faults may end a lease before its deadline.
                     if (System.nanoTime() - deadline(grant) < 0) {
                         wrong.add(new AssertionError("ended before its time: " + grant));
                     }
@@ -98,12 +99,12 @@ class AttackTest {
                     grant = renewal.live().get(0);
                 }
             } catch (LockStoreException e) {
-                // Unknown: counts on what he has.
+                // The outcome is unknown, so the holder keeps its current deadline.
             }
         }
         int what = random.nextInt(10);
         if (what == 0) {
-            // Forgets it, and counts on it to the end.
+            // The holder never releases, and relies on the lock until its deadline.
             to = Math.max(to, deadline(grant));
             holds.add(new Hold(grant.name(), grant.token(), asked, from, to));
             return;
@@ -129,11 +130,14 @@ class AttackTest {
         try {
             boolean unused = backend.release(claim);
         } catch (LockStoreException e) {
-            // It ends by itself.
+            // The lease expires by itself.
         }
     }
 
-    /** A call timeout that fits a lease as short as this is short for a machine that is just starting. */
+    /**
+     * Retries the connect, because a call timeout that suits such a short lease can be too short for a JVM that is just
+     * starting.
+     */
     private static RedisBackend connect(TcpProxy network) {
         return await().atMost(Duration.ofSeconds(30))
                 .ignoreExceptions()
@@ -238,7 +242,7 @@ class AttackTest {
                     assertThat(all.get(i).token()).isGreaterThan(all.get(i - 1).token());
                 }
             }
-            // Nothing is stuck, and every key that is left ends.
+            // All locks expire, and every remaining key has an expiry.
             await().untilAsserted(() -> {
                 for (String name : NAMES) {
                     assertThat(server.ask(

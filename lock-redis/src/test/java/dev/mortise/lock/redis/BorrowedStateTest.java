@@ -134,7 +134,7 @@ class BorrowedStateTest {
         }
     }
 
-    /** Borrows as many connections as the pool allows, which includes all that Mortise gave back. */
+    /** Borrows as many connections as the pool allows, so that all those that Mortise returned are checked. */
     private static void assertUnchanged(Pool<?> pool, int database) {
         await().pollDelay(Duration.ZERO).atMost(SOON).until(() -> pool.getNumActive() == 0);
         List<Connection> all = new ArrayList<>();

@@ -38,7 +38,7 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.RedisClusterClient;
 import redis.clients.jedis.providers.ClusterConnectionProvider;
 
-/** Locks in a Cluster: each name at one of its masters, wherever that is at the moment. */
+/** Tests locks in a Cluster, including slot migrations and failovers. */
 @ExtendWith(QuietLog.class)
 @RealTime
 class ClusterTest {
@@ -66,7 +66,7 @@ class ClusterTest {
         cluster.masters.forEach(each -> each.ask("CONFIG", "RESETSTAT"));
     }
 
-    /** For a test that waits until a call times out. */
+    /** Reconnects with a short call timeout, for a test that waits until a call times out. */
     private void useShortCallTimeout() {
         backend.close();
         backend = cluster.connect(SHORT_TIMEOUT);
@@ -92,7 +92,7 @@ class ClusterTest {
             grants.add(acquire("name-" + i));
         }
         for (RedisServer each : cluster.masters) {
-            // The lock and the fence of each.
+            // Each name has a lock key and a fence key.
             long keys = (Long) each.ask("DBSIZE");
             assertThat(keys).isGreaterThan(10).isEven();
             assertThat(((List<?>) each.ask("KEYS", "*:lock"))).hasSize((int) keys / 2);
@@ -107,7 +107,7 @@ class ClusterTest {
         }
     }
 
-    /** One exchange a server, however many leases. */
+    /** A renewal takes one exchange per server, however many leases it has. */
     @Test
     void aRenewalIsOneCallToEachServer() throws Exception {
         List<Grant> grants = new ArrayList<>();
@@ -121,7 +121,8 @@ class ClusterTest {
         assertThat(backend.renew(grants).live()).hasSize(60);
         long runs = 0;
         for (RedisServer each : cluster.masters) {
-            // The renewal of some twenty, perhaps in pieces, a PING if the machine was slow, and this question.
+            // The reads are the pipeline of about twenty renewals (perhaps in pieces), a PING on a slow machine, and
+            // this INFO request.
             assertThat(reads(each) - reads.get(each)).isBetween(2L, 8L);
             runs += each.calls().get("evalsha");
         }
@@ -132,7 +133,7 @@ class ClusterTest {
         return Long.parseLong(server.info("stats").get("total_reads_processed"));
     }
 
-    /** What is published at one server of a Cluster is told at all of them. */
+    /** A Cluster delivers a message that is published at one server to the subscribers at all servers. */
     @Test
     void aReleaseWakesWaitersOfEveryServer() throws Exception {
         List<Grant> held = new ArrayList<>();
@@ -152,13 +153,13 @@ class ClusterTest {
                     .count();
             assertThat(subscribers).isEqualTo(1);
             for (int i = 0; i < 3; i++) {
-                // Who listens at another server is not counted, so that nobody is given a lock unasked.
+                // Subscribers at other servers cannot be counted, so the queue entry does not allow a hand-off.
                 RedisServer master = cluster.masters.get(i);
                 String key =
                         StoredLayout.of(StoredLayout.PREFIX, cluster.name(i, 0)).lock();
                 await().until(() -> String.valueOf(master.ask("GET", key)).endsWith(":30000:0"));
                 assertThat(backend.release(held.get(i).claim())).isTrue();
-                // Long before the lease would have ended.
+                // The grant arrives long before the lease would have ended.
                 Grant next = waits.get(i).get(20, TimeUnit.SECONDS).grant().orElseThrow();
                 assertThat(next.token()).isGreaterThan(held.get(i).token());
             }
@@ -174,7 +175,7 @@ class ClusterTest {
         }
     }
 
-    /** As resharding does it. */
+    /** Starts to migrate the name's slot, as resharding does. */
     private static void beginMove(String name, RedisServer from, RedisServer to) {
         slot(to, name, "IMPORTING", from);
         slot(from, name, "MIGRATING", to);
@@ -187,7 +188,7 @@ class ClusterTest {
         }
     }
 
-    /** The new one first: if it fails, there is still one that keeps the slot. */
+    /** Assigns the slot at the new server first, so that a server still owns it if that step fails. */
     private static void endMove(String name, RedisServer from, RedisServer to) {
         slot(to, name, "NODE", to);
         slot(from, name, "NODE", to);
@@ -197,7 +198,10 @@ class ClusterTest {
         cluster.agree();
     }
 
-    /** Without any keys. As resharding does it, too: else two servers may claim the slot, and each send to the other. */
+    /**
+     * Deletes all keys and migrates the slot back. Without a proper migration, two servers could claim the slot and
+     * redirect to each other.
+     */
     private static void moveBack(String name, RedisServer now, RedisServer back) {
         now.ask("FLUSHALL");
         back.ask("FLUSHALL");
@@ -205,30 +209,30 @@ class ClusterTest {
         endMove(name, now, back);
     }
 
-    /** Moved while it is held: the holder keeps it, and tokens go on. */
+    /** The holder keeps its lock while the slot migrates, and tokens keep growing. */
     @Test
     void aNameMayMoveWhileItIsHeld() throws Exception {
         String name = cluster.name(0, 3);
         RedisServer from = cluster.masters.get(0);
         RedisServer to = cluster.masters.get(1);
         Grant held = acquire(name);
-        // The new one has the scripts, so what is sent to it is sent once.
+        // Load the scripts at the new server, so that each request to it is sent only once.
         String there = cluster.name(1, 3);
         assertThat(backend.renew(List.of(acquire(there))).live()).hasSize(1);
         assertThat(backend.holder(there)).isPresent();
         beginMove(name, from, to);
         try {
-            // Still at the old one.
+            // The keys are still at the old server.
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);
             moveKeys(name, from, to);
-            // ASK: at the new one, which the old one still answers for.
+            // The keys are at the new server, and the old one redirects with ASK.
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);
             assertThat(backend.holder(name).orElseThrow().token()).isEqualTo(held.token());
         } finally {
             endMove(name, from, to);
         }
         try {
-            // MOVED.
+            // The old server redirects with MOVED.
             assertThat(backend.acquire(claim(name), Duration.ZERO).grant()).isEmpty();
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);
             assertThat(backend.release(held.claim())).isTrue();
@@ -241,11 +245,11 @@ class ClusterTest {
         } finally {
             moveBack(name, to, from);
         }
-        // And back, without its fence.
+        // The slot has moved back, and its fence key is gone.
         assertThat(acquire(name).token()).isGreaterThan(held.token());
     }
 
-    /** With the rights that {@code docs/stores/redis.md} lists for a Cluster, also while a slot moves. */
+    /** The permissions that {@code docs/stores/redis.md} lists for a Cluster suffice, even while a slot migrates. */
     @Test
     void theListedRightsSuffice() throws Exception {
         List<String> rights = new ArrayList<>(RightsTest.RIGHTS);
@@ -260,7 +264,7 @@ class ClusterTest {
                 Grant held = other.acquire(claim(cluster.name(i, 6)), Duration.ZERO)
                         .grant()
                         .orElseThrow();
-                // Each server has the script from now on.
+                // This loads the script at each server.
                 assertThat(other.renew(List.of(held)).live()).hasSize(1);
                 assertThat(other.release(held.claim())).isTrue();
             }
@@ -283,7 +287,10 @@ class ClusterTest {
                 .hasMessageContaining("docs/stores/redis.md");
     }
 
-    /** Between its two servers a name can be neither taken nor released; what cannot be done is said, and passes. */
+    /**
+     * While its slot migrates, a name can be neither acquired nor released. The error gives the reason, and a call
+     * succeeds if the migration ends in time.
+     */
     @Test
     void inTheMiddleOfAMoveIsSaid() throws Exception {
         useShortCallTimeout();
@@ -294,7 +301,7 @@ class ClusterTest {
         beginMove(name, from, to);
         try {
             moveKeys(name, from, to);
-            // At the end of its time there is none for a connection; that is not what is said alone.
+            // The last retry may time out while connecting, but the message must still name the first error.
             assertThatThrownBy(() -> backend.acquire(claim(name), Duration.ZERO))
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("TRYAGAIN");
@@ -303,7 +310,7 @@ class ClusterTest {
             await().until(() -> to.info("stats").get("total_error_replies") != null
                     && Long.parseLong(to.info("stats").get("total_error_replies")) > 2);
             endMove(name, from, to);
-            // It was under way all the while.
+            // The release kept retrying until the migration ended.
             assertThat(release.get(20, TimeUnit.SECONDS)).isTrue();
         } finally {
             endMove(name, from, to);
@@ -311,7 +318,10 @@ class ClusterTest {
         }
     }
 
-    /** Names of the first server, of which the second has moved to another while its slot is still open. */
+    /**
+     * Acquires three names at the first server, and moves the second name's keys without finishing its slot's
+     * migration.
+     */
     private List<Grant> inAnOpenMove(RedisServer from, RedisServer to) throws InterruptedException {
         List<Grant> held = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
@@ -322,7 +332,10 @@ class ClusterTest {
         return held;
     }
 
-    /** An operator may leave a slot so for hours: each renewal follows it, alone or with others, and also without script. */
+    /**
+     * An operator may leave a migration unfinished for hours. A renewal follows the redirect, alone or in a batch, even
+     * if the target has not cached the script.
+     */
     @Test
     void renewalsFollowAnOpenMove() throws Exception {
         RedisServer from = cluster.masters.get(0);
@@ -338,14 +351,17 @@ class ClusterTest {
             endMove(held.get(1).name(), from, to);
         }
         try {
-            // And what has moved for good is asked for where it is now, in the same call.
+            // After the migration, the same call renews the lease at its new server.
             assertThat(backend.renew(held).live()).hasSize(3);
         } finally {
             moveBack(held.get(1).name(), to, from);
         }
     }
 
-    /** A client of one server that is one of several, which it could not know: it does not ask again and again. */
+    /**
+     * A single-server client that may not run INFO cannot detect a Cluster. It fails at the first MOVED instead of
+     * retrying.
+     */
     @Test
     void movedIsNotAskedAgainAndAgain() {
         RedisServer one = cluster.masters.get(0);
@@ -359,7 +375,7 @@ class ClusterTest {
         assertThat(one.info("errorstats")).containsEntry("errorstat_MOVED", "count=1");
     }
 
-    /** A wrong map of the slots costs one more question, once. */
+    /** An outdated slot map costs only one extra request. */
     @Test
     void aMovedSlotIsLearnt() throws Exception {
         String name = cluster.name(2, 5);
@@ -380,7 +396,7 @@ class ClusterTest {
         }
     }
 
-    /** Renewals go to all servers at once; one that does not answer leaves its own leases unknown, and no others. */
+    /** Renewals go to all servers at once. A server that does not respond leaves only its own leases unknown. */
     @Test
     void aServerThatHangsHoldsUpNoOthers() throws Exception {
         useShortCallTimeout();
@@ -435,7 +451,7 @@ class ClusterTest {
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("acquire " + lost)
                     .hasMessageContaining("Connection refused");
-            // Nor does it keep new clients from starting, or their waiters from hearing of releases.
+            // New clients can still connect, and their waiters can still subscribe.
             for (int i = 0; i < 8; i++) {
                 try (LockBackend other = cluster.connect()) {
                     Duration patience = Duration.ofMillis(100);
@@ -443,11 +459,11 @@ class ClusterTest {
                     assertThat(other.acquire(claim(grants.get(0).name()), patience)
                                     .grant())
                             .isEmpty();
-                    // Where nobody tells of releases, it would have come back at once.
+                    // Without a subscription, the call would have returned at once.
                     assertThat(System.nanoTime() - start).isGreaterThanOrEqualTo(patience.toNanos());
                 }
             }
-            // Its waiters and those of the others are told of releases still.
+            // The existing client's waiters are still notified of releases.
             CompletableFuture<Attempt> wait =
                     RedisStore.waiting(backend, grants.get(0).name());
             await().atMost(Duration.ofSeconds(30))
@@ -462,11 +478,11 @@ class ClusterTest {
                 .ignoreExceptions()
                 .until(() -> backend.renew(grants.subList(1, 2)).ended().size() == 1);
         Grant next = backend.acquire(claim(lost), Duration.ZERO).grant().orElseThrow();
-        // It came back empty, and its clock went on.
+        // The server restarted empty, so the larger token comes from its clock.
         assertThat(next.token()).isGreaterThan(grants.get(1).token());
     }
 
-    /** A replica takes over: who keeps the slots is found out by itself. */
+    /** The client discovers by itself that a replica has taken over the slots. */
     @Test
     @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
     void aReplicaMayTakeOver() throws Exception {
@@ -505,7 +521,7 @@ class ClusterTest {
         }
     }
 
-    /** Over the application's own client: the same names at the same servers, found again when they move. */
+    /** A backend over the application's client finds each name at the same server, and follows a slot that migrates. */
     @Test
     void overAClientOfTheApplication() throws Exception {
         HostAndPort seed = new HostAndPort("127.0.0.1", cluster.masters.get(0).port());
@@ -552,7 +568,7 @@ class ClusterTest {
         }
     }
 
-    /** The URI names no replica, and no master is left to ask. */
+    /** The URI names no replica, and no master is left to report the topology. */
     @Test
     @Slow("availability")
     void aClientFindsThePromotedReplicasWhenAllMastersAreDown() throws Exception {
@@ -688,7 +704,7 @@ class ClusterTest {
         cluster.masters.forEach(each -> each.ask("CONFIG", "SET", "cluster-preferred-endpoint-type", type));
     }
 
-    /** Some of the servers named are gone: the others tell of all. */
+    /** One seed is down, and the other reports the whole topology. */
     @Test
     void oneServerThatAnswersIsEnoughToFindTheOthers() throws Exception {
         int gone = Ports.free();

@@ -22,7 +22,7 @@ import java.util.function.Function;
  * that can move to other servers, refuse commands and drop connections. It has no publish/subscribe.
  */
 final class Endpoint implements AutoCloseable {
-    /** A reply that closes the connection instead. */
+    /** A special reply that makes the endpoint close the connection. */
     static final String HANG_UP = "hang up";
 
     private final ServerSocket listener = new ServerSocket(0, 200, InetAddress.getLoopbackAddress());
@@ -50,7 +50,7 @@ final class Endpoint implements AutoCloseable {
         ownReply = reply;
     }
 
-    /** The existing connections swallow all requests from now on. */
+    /** Makes the existing connections discard all further requests. */
     void dropSilently() {
         dropped.addAll(clients);
     }
@@ -65,7 +65,7 @@ final class Endpoint implements AutoCloseable {
                 Threads.start("endpoint", () -> serve(client, servers));
             }
         } catch (IOException e) {
-            // Closed by the test.
+            // The test has closed the listener.
         }
     }
 
@@ -129,7 +129,7 @@ final class Endpoint implements AutoCloseable {
         try {
             socket.close();
         } catch (IOException e) {
-            // Already closed.
+            // The socket is already closed.
         }
     }
 

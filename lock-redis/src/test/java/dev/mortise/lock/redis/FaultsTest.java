@@ -36,7 +36,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** The network, the server and the caller fail at every place: calls end, and nothing is lost track of. */
+/** When the network, the server or the caller fails, every call ends in time and no claim is forgotten. */
 @ExtendWith(QuietLog.class)
 @RealTime
 class FaultsTest {
@@ -50,7 +50,7 @@ class FaultsTest {
     @BeforeEach
     void start() throws InterruptedException {
         store = new RedisStore();
-        // One beside the server, and one behind the network that fails.
+        // The near client connects directly, and the far one through the proxy that injects faults.
         near = RedisStore.connect(store.server.port(), RedisStore.CALL_TIMEOUT, Map.of());
         far = store.connect();
         Grant grant = acquire(near, "scripts");
@@ -68,7 +68,7 @@ class FaultsTest {
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
     }
 
-    /** For a test that waits until a call times out. */
+    /** Reconnects with a short call timeout, for a test that waits until a call times out. */
     private void useShortCallTimeout() {
         far.close();
         far = store.connect(SHORT_TIMEOUT);
@@ -99,7 +99,7 @@ class FaultsTest {
         return operations;
     }
 
-    /** All of them fail, in time, and say what they were. */
+    /** Asserts that every operation fails in time, with a message that names it. */
     private void assertAllEnd(RedisBackend backend, Grant grant) {
         operations(backend, grant).forEach((name, operation) -> {
             Stopwatch watch = Stopwatch.start();
@@ -122,7 +122,7 @@ class FaultsTest {
         assertAllEnd(far, grant);
         Throwable thrown = catchThrowable(() -> near.acquire(ScriptsTest.claim("b"), Duration.ZERO));
         assertThat(thrown).isInstanceOf(LockStoreException.class);
-        // Over a new connection, of which there is none: certainly nothing was done.
+        // This call needs a new connection, which is refused, so it certainly had no effect.
         thrown = catchThrowable(() -> near.acquire(ScriptsTest.claim("b"), Duration.ZERO));
         assertThat(thrown).hasMessageContaining("refused").hasMessageContaining("check that the server runs");
         assertThat(((LockStoreException) thrown).mayHaveTakenEffect()).isFalse();
@@ -130,7 +130,7 @@ class FaultsTest {
         assertThat(near.acquire(ScriptsTest.claim("b"), Duration.ZERO).grant()).isPresent();
     }
 
-    /** Each byte comes in time, and the answer never. */
+    /** Each byte arrives within the socket timeout, but the response never completes. */
     @Test
     void anAnswerThatTricklesInEndsEveryCall() throws Exception {
         try (ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
@@ -152,7 +152,7 @@ class FaultsTest {
         }
     }
 
-    /** A server that says that all is well, until it is told to answer a byte at a time. */
+    /** Imitates a healthy server until {@code trickles} completes, and then responds one byte at a time. */
     private static void serve(Socket socket, Future<Boolean> trickles) {
         try (socket) {
             OutputStream out = socket.getOutputStream();
@@ -171,14 +171,14 @@ class FaultsTest {
                 }
             }
         } catch (IOException | InterruptedException e) {
-            // The client gave it up, as it should, or the test is over.
+            // The client has closed the connection, or the test is over.
         }
     }
 
-    /** A request that does not fit into the network's memory: a write has no limit of its own. */
+    /** The request does not fit into the socket buffers, and a write has no timeout of its own. */
     @Test
     void aWriteThatHangsEnds() throws Exception {
-        // Not over the proxy, which would take the request off the socket.
+        // Connect directly, because the proxy would read the request from the socket.
         near.close();
         near = RedisStore.connect(store.server.port(), SHORT_TIMEOUT, Map.of());
         List<Grant> many = new ArrayList<>();
@@ -206,7 +206,7 @@ class FaultsTest {
         idle.close();
     }
 
-    // ---- Unknown outcomes --------------------------------------------------------------------------------------
+    // ---- Unknown outcomes
 
     @Test
     void aLostAnswerToEachOperation() throws InterruptedException {
@@ -215,7 +215,7 @@ class FaultsTest {
         LockStoreException thrown = (LockStoreException) catchThrowable(() -> far.acquire(claim, Duration.ZERO));
         assertThat(thrown.mayHaveTakenEffect()).isTrue();
         assertThat(isHeld("a")).isTrue();
-        // Asked again, it is the same claim.
+        // A retry with the same owner gets the same claim.
         Grant grant = far.acquire(claim, Duration.ZERO).grant().orElseThrow();
 
         store.network.loseReplyTo(request -> request.contains("EVAL"));
@@ -236,8 +236,8 @@ class FaultsTest {
     }
 
     /**
-     * The acquire is on its way when its caller gives up and releases, over another connection or from another process:
-     * it arrives after that, and takes nothing.
+     * The caller gives up and releases, over another connection or from another process, while its acquire is still in
+     * flight. The acquire arrives afterwards and takes nothing.
      */
     @Test
     void anAcquireThatComesAfterItsReleaseTakesNothing() throws Exception {
@@ -270,7 +270,7 @@ class FaultsTest {
         assertThat(near.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** RD-02: interrupted while the answer is on its way. */
+    /** The thread is interrupted while the response is in flight. */
     @Test
     void anInterruptedAcquireLeavesNothing() throws Exception {
         for (boolean held : List.of(false, true)) {
@@ -328,7 +328,7 @@ class FaultsTest {
             calls.add(threads.submit(() -> patient.acquire(ScriptsTest.claim("c-" + number), Duration.ofSeconds(60))));
         }
         TimeUnit.MILLISECONDS.sleep(300);
-        // Requests still vanish and the call timeout is far off, so only the close can end the calls.
+        // Requests are still dropped and the call timeout is long, so only the close can end the calls.
         threads.submit(patient::close).get(20, TimeUnit.SECONDS);
         for (Future<Attempt> call : calls) {
             assertThatThrownBy(() -> call.get(20, TimeUnit.SECONDS))
@@ -337,7 +337,7 @@ class FaultsTest {
         }
     }
 
-    // ---- What the server refuses -------------------------------------------------------------------------------
+    // ---- Error replies
 
     private static LockStoreException refused(Callable<?> operation) {
         Throwable thrown = catchThrowable(operation::call);
@@ -347,7 +347,6 @@ class FaultsTest {
         return refused;
     }
 
-    /** RD-31. */
     @Test
     void aServerWithoutMemoryIsToldAsWhatItIs() throws InterruptedException {
         Grant grant = acquire(near, "a");
@@ -357,12 +356,12 @@ class FaultsTest {
                 .hasMessageContaining("memory");
         assertThat(isHeld("b")).isFalse();
         assertThat(near.renew(List.of(grant)).live()).hasSize(1);
-        // A release that cannot leave its mark is none, and is repeated.
+        // A release that cannot write its released key fails, so that the engine retries it.
         assertThat(refused(() -> near.release(ScriptsTest.claim("b")))).hasMessageContaining("OOM");
         assertThat(near.release(grant.claim())).isTrue();
     }
 
-    /** Else an acquire that comes after its release would take the lock, when the server can write again. */
+    /** If the release succeeded, a delayed acquire could take the lock once the server accepts writes again. */
     @Test
     void aReleaseThatLeftNoMarkIsNone() throws InterruptedException {
         Claim late = ScriptsTest.claim("a");
@@ -377,7 +376,6 @@ class FaultsTest {
                 .hasMessageContaining("already released");
     }
 
-    /** RD-31. */
     @Test
     void aServerWithoutADiskIsToldAsWhatItIs() throws Exception {
         java.nio.file.Path gone = java.nio.file.Files.createTempDirectory("mrd");

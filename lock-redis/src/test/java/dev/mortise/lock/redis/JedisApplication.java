@@ -28,13 +28,19 @@ import redis.clients.jedis.providers.ConnectionProvider;
 import redis.clients.jedis.providers.PooledConnectionProvider;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
 
-/** The program that {@link JedisVersionTest} runs on each Jedis. It prints one line per route. */
+/**
+ * The program that {@link JedisVersionTest} runs with each version of Jedis. It prints one line for each way to
+ * connect.
+ */
 final class JedisApplication {
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT);
 
     private JedisApplication() {}
 
-    /** The arguments: routes; ports of a server, a sentinel and a Cluster; a misnamed TLS server and its authority. */
+    /**
+     * The arguments are the ways to connect; the ports of a server, a sentinel and a Cluster; the URI of a TLS server
+     * with another host's certificate; and that certificate's authority.
+     */
     public static void main(String[] arguments) throws Exception {
         for (String route : arguments[0].split(" ")) {
             boolean sentinel = route.matches(".*[Ss]entinel.*");
@@ -96,7 +102,7 @@ final class JedisApplication {
                 .isGreaterThan(heir.token());
     }
 
-    /** The call ends with an unknown outcome, and the next one works. */
+    /** Checks that a call whose reply is lost has an unknown outcome, and that the next call works. */
     private static void loseReply(LockBackend backend, TcpProxy network) {
         Claim claim = claim(UUID.randomUUID().toString());
         BooleanSupplier lost = network.loseReplyTo(request -> request.contains(claim.owner()));
@@ -108,7 +114,10 @@ final class JedisApplication {
         assertThat(backend.release(claim)).isTrue();
     }
 
-    /** A class of its own, because Jedis 3 lacks these types. The clients live until the JVM exits. */
+    /**
+     * Creates the application's clients, which live until the JVM exits. This is a separate class because Jedis 3 lacks
+     * these types.
+     */
     private static final class Clients {
         static LockBackend over(String type, HostAndPort address) throws ReflectiveOperationException {
             if (type.endsWith("Provider")) {

@@ -19,7 +19,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The application chooses the version of Jedis. Each runs {@link JedisApplication} in a JVM; the POM copies the jars. */
+/**
+ * The application chooses the version of Jedis, so this test runs {@link JedisApplication} in a new JVM with each
+ * version. The POM copies the jars.
+ */
 @Slow("a JVM for each version of Jedis")
 class JedisVersionTest {
     @TempDir
@@ -83,7 +86,7 @@ class JedisVersionTest {
     private static List<String> run(String version, String routes) throws Exception {
         Path jars = Path.of("target", "jedis", version);
         assertThat(jars.resolve("jedis-" + version + ".jar")).exists();
-        // Comes first, so that a commons-pool2 in it replaces ours.
+        // The version's directory comes first, so that a commons-pool2 in it replaces ours.
         String classPath = Stream.concat(
                         Stream.of(jars + File.separator + "*"),
                         Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A user with exactly the rights that the page prints, and passwords in files. */
+/** Tests a user with exactly the permissions that {@code docs/stores/redis.md} lists, and passwords in files. */
 @ExtendWith(QuietLog.class)
 @RealTime
 class LoginTest {
@@ -73,7 +73,7 @@ class LoginTest {
                 Grant heir = backend.adopt(held, claim("a")).orElseThrow();
                 assertThat(backend.release(heir.claim())).isTrue();
                 Grant next = waiter.get(30, TimeUnit.SECONDS).grant().orElseThrow();
-                // The subscription ends after seconds, in which the other connections become idle.
+                // The subscription ends after a few seconds, during which the other connections become idle.
                 await().atMost(SOON).until(() -> !topology.hasSubscriber());
                 assertThat(backend.renew(List.of(next)).live()).hasSize(1);
                 assertThat(backend.advance(next.claim(), 0, 5)).isEmpty();
@@ -97,7 +97,7 @@ class LoginTest {
             setPassword(topology.sentinels(), "sentinel", "second-s");
             topology.askMasters("CLIENT", "KILL", "USER", "app");
             topology.sentinels().forEach(sentinel -> sentinel.ask("CLIENT", "KILL", "USER", "app"));
-            // The first request can meet a killed connection.
+            // The first request may use a killed connection.
             await().atMost(SOON)
                     .ignoreExceptionsInstanceOf(LockStoreException.class)
                     .until(() -> backend.renew(List.of(held)).live().size() == 1);

@@ -57,7 +57,7 @@ class ManagedServiceTest {
         return resource;
     }
 
-    /** The application's pools start with several idle connections. */
+    /** Connects to the endpoint. An application's pool is first filled with idle connections. */
     private LockBackend connect(Route route, Endpoint endpoint, Duration callTimeout) {
         HostAndPort address = new HostAndPort("127.0.0.1", endpoint.port());
         BackendContext context = BackendContext.of(System::nanoTime, callTimeout);
@@ -117,7 +117,7 @@ class ManagedServiceTest {
         assertThat(backend.release(heir.claim())).isTrue();
     }
 
-    /** A replica refuses WAIT with another error than it refuses a write. */
+    /** A replica refuses WAIT with a different error from the one for a write. */
     @Test
     void aRenewalThatWaitsForReplicasFollowsTheAddress() throws Exception {
         follow(second, first);

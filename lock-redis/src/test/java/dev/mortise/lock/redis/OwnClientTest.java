@@ -29,7 +29,7 @@ import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.providers.ConnectionProvider;
 
-/** What the application's own client is, and stays, whatever befalls the locks over it. */
+/** The application's own Jedis client stays usable, whatever happens to the backend that borrows from it. */
 @ExtendWith(QuietLog.class)
 class OwnClientTest {
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
@@ -80,7 +80,10 @@ class OwnClientTest {
                 .count();
     }
 
-    /** Nobody waits for a connection longer than a call does: each that is given back is the application's. */
+    /**
+     * No thread waits for a connection after its call has ended, so a returned connection is available to the
+     * application.
+     */
     @Test
     @RealTime
     void anExhaustedPoolIsNotDrained() throws Exception {
@@ -99,7 +102,7 @@ class OwnClientTest {
                         .isInstanceOf(LockStoreException.class)
                         .hasMessageContaining("the pool of the application's client");
             }
-            // Not one for each call that failed.
+            // The failed calls have not left a waiting thread each.
             await().atMost(Duration.ofSeconds(20)).until(() -> client.getPool().getNumWaiters() == 0);
             assertThat(threads()).isLessThan(6);
             taken.close();
@@ -110,7 +113,7 @@ class OwnClientTest {
         }
     }
 
-    /** Whoever gave up waiting for it has gone; it is the pool's all the same. */
+    /** A connection that arrives after its call has timed out goes back to the pool. */
     @Test
     @RealTime
     void aConnectionThatComesTooLateIsGivenBack() throws Exception {
@@ -148,7 +151,7 @@ class OwnClientTest {
         }
     }
 
-    /** Why a call was repeated says more than that there was no time for it to be repeated once more. */
+    /** When a retry times out, the message also gives the failure that caused the retry. */
     @Test
     void theFirstFailureIsNotForgotten() throws Exception {
         try (RedisClient client = client(8, Duration.ofSeconds(10))) {
@@ -187,7 +190,7 @@ class OwnClientTest {
         }
     }
 
-    /** The pool's own limit, where it is shorter. */
+    /** The pool's own wait limit applies if it is shorter than the call timeout. */
     @Test
     void aPoolThatRefusesAtOnceIsHeard() throws Exception {
         try (RedisClient client = client(1, Duration.ZERO);
@@ -202,7 +205,7 @@ class OwnClientTest {
         }
     }
 
-    /** The client would send a command again after a lost answer. An acquire is not sent again. */
+    /** Jedis may resend a command after a lost response, but the backend must not resend an acquire. */
     @Test
     void nothingIsSentTwice() throws Exception {
         try (RedisClient client = client(4, Duration.ofSeconds(-1));
@@ -219,7 +222,7 @@ class OwnClientTest {
             assertThat(server.calls()).containsEntry("evalsha", 1L);
             network.heal();
             assertThat(backend.release(claim)).isTrue();
-            // The connection whose answer did not come was not given back as a good one.
+            // The connection that lost its response was returned to the pool as broken.
             await().until(() -> client.getPool().getNumActive() == 0);
             for (int i = 0; i < 8; i++) {
                 assertThat(client.ping()).isEqualTo("PONG");
@@ -234,7 +237,7 @@ class OwnClientTest {
                 try (LockBackend backend = over(client)) {
                     Grant held =
                             backend.acquire(claim("a"), Duration.ZERO).grant().orElseThrow();
-                    // Somebody waits, so a connection is borrowed for messages, until the backend is closed.
+                    // A waiter makes the backend borrow a connection for notifications, which the close must return.
                     assertThat(backend.acquire(claim("a"), Duration.ofMillis(50))
                                     .grant())
                             .isEmpty();
@@ -248,7 +251,7 @@ class OwnClientTest {
         }
     }
 
-    /** A client that the application has closed is told as that, and not as a store that is gone. */
+    /** If the application has closed its client, the error says so instead of blaming the server. */
     @Test
     void aClosedClientIsTold() throws Exception {
         RedisClient client = client(4, Duration.ofSeconds(-1));
@@ -261,7 +264,7 @@ class OwnClientTest {
         }
     }
 
-    /** After a restart the pool is full of dead connections: each is given back as what it is. */
+    /** After a restart, the pool is full of dead connections. Each is discarded when it fails. */
     @Test
     void deadConnectionsAreThrownAway() throws Exception {
         try (RedisClient client = client(4, Duration.ofSeconds(-1));

@@ -11,7 +11,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** The ACL rules that a page in {@code docs/stores} prints. */
+/** Reads the ACL rules that a page in {@code docs/stores} lists. */
 public final class PrintedRights {
     private PrintedRights() {}
 
@@ -21,7 +21,7 @@ public final class PrintedRights {
                 find(page, "ACL SETUSER \\w+ on >PASSWORD ([^`]+)```").strip().split("\\s+", -1));
     }
 
-    /** The rules in the row of the Redis page's table that starts with this text. */
+    /** Returns the additional rules from the row of the Redis page's table that starts with this text. */
     static List<String> also(String purpose) {
         return Pattern.compile("`([^`]+)`")
                 .matcher(find("redis.md", "\n\\| " + Pattern.quote(purpose) + ".*? \\| (`\\+.*) \\|\n"))

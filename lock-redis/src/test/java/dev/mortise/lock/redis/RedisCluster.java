@@ -19,14 +19,17 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** A Cluster of masters with a third of the slots each; its names stay usable when one of them is down. */
+/**
+ * A test Cluster of three masters with a third of the slots each. If one master is down, the others still serve their
+ * slots.
+ */
 public final class RedisCluster implements Store {
     private static final int MASTERS = 3;
 
     final List<RedisServer> masters = new ArrayList<>();
     private final List<RedisServer> replicas = new ArrayList<>();
 
-    /** Null where nothing befalls them but what a test does. */
+    /** The kit's fault injector; null if the test injects its own faults. */
     private final Takeover faults;
 
     public RedisCluster(String... settings) {
@@ -34,8 +37,8 @@ public final class RedisCluster implements Store {
     }
 
     /**
-     * With a replica for each master, which takes over when the kit says, and not by itself when the network or a server was
-     * away.
+     * Starts a Cluster with a replica for each master. A replica takes over only when the kit requests it, never after
+     * an outage.
      */
     static RedisCluster forTheKit() {
         return new RedisCluster(new RedisFaults());
@@ -52,7 +55,7 @@ public final class RedisCluster implements Store {
                 int from = SlotMap.SLOTS * i / MASTERS;
                 int to = SlotMap.SLOTS * (i + 1) / MASTERS - 1;
                 masters.get(i).ask("CLUSTER", "ADDSLOTSRANGE", String.valueOf(from), String.valueOf(to));
-                // Without this two of them may choose the same one.
+                // Two masters could otherwise choose the same epoch.
                 masters.get(i).ask("CLUSTER", "SET-CONFIG-EPOCH", String.valueOf(i + 1));
             }
             for (int i = 1; i < MASTERS; i++) {
@@ -78,11 +81,11 @@ public final class RedisCluster implements Store {
         }
     }
 
-    /** One that belongs to nothing yet. */
+    /** Starts a node that has not joined a Cluster yet. */
     static RedisServer node(String... settings) {
         List<String> words = new ArrayList<>(List.of("--cluster-enabled", "yes"));
         words.addAll(List.of("--cluster-require-full-coverage", "no", "--cluster-node-timeout", "2000"));
-        // Not the usual one, ten thousand above, which may be none at all.
+        // The default bus port is 10,000 above the client port, which may be out of range.
         words.addAll(List.of("--cluster-port", String.valueOf(Ports.free())));
         words.addAll(List.of(settings));
         return new RedisServer(words.toArray(String[]::new));
@@ -117,8 +120,8 @@ public final class RedisCluster implements Store {
     }
 
     /**
-     * Until all masters know the same of one another. Two changes in a row need it: a server that had not heard of the
-     * first takes the second for older.
+     * Waits until all masters agree on the topology. This is needed between two changes, because a server that has
+     * missed the first one considers the second outdated.
      */
     void agree() {
         List<String> ids = masters.stream().map(RedisCluster::id).toList();
@@ -130,7 +133,7 @@ public final class RedisCluster implements Store {
                         == 1);
     }
 
-    /** The epoch and the slots of each. */
+    /** Returns the epoch and the slots of each of these masters, as this node knows them. */
     private static List<String> known(RedisServer node, List<String> ids) {
         return ((String) node.ask("CLUSTER", "NODES"))
                 .lines()
@@ -145,7 +148,7 @@ public final class RedisCluster implements Store {
         return (String) node.ask("CLUSTER", "MYID");
     }
 
-    /** The one that keeps this name, as long as no slots have been moved. */
+    /** Returns the master of this name, provided that no slots have moved. */
     RedisServer of(String name) {
         int slot = StoredLayout.of(StoredLayout.PREFIX, name).slot();
         for (int i = 0; i < MASTERS; i++) {
@@ -156,7 +159,7 @@ public final class RedisCluster implements Store {
         throw new AssertionError(slot);
     }
 
-    /** A name that this one keeps, the number-th. */
+    /** Returns the name with this index among those that the given master serves. */
     String name(int master, int number) {
         for (int i = 0, found = 0; ; i++) {
             String name = "n-" + i;
@@ -168,7 +171,7 @@ public final class RedisCluster implements Store {
 
     @Override
     public Optional<String> uri() {
-        // The replicas too, because LEADER_KILLED kills all masters at once.
+        // The URI includes the replicas, because LEADER_KILLED kills all masters at once.
         return Optional.of(Stream.concat(masters.stream(), replicas.stream())
                 .map(each -> "127.0.0.1:" + (faults == null ? each.port() : faults.port(each)))
                 .collect(Collectors.joining(",", "redis+cluster://", "")));
@@ -198,13 +201,13 @@ public final class RedisCluster implements Store {
         of(name).ask("DEL", StoredLayout.of(StoredLayout.PREFIX, name).lock());
     }
 
-    /** What befalls all servers: those of one name would be few. */
+    /** Injects each fault at all shards, because a fault at one shard would affect few names. */
     private final class Takeover extends RedisNetwork {
         Takeover(RedisFaults servers) {
             super(servers);
         }
 
-        /** One whose address, for all, is that of the way to it. */
+        /** Starts a node that announces its proxy's address, so that clients and replicas connect through the proxy. */
         RedisServer node() {
             int port = Ports.free();
             String bus = String.valueOf(Ports.free());
@@ -242,7 +245,8 @@ public final class RedisCluster implements Store {
                     awaitReplicas();
                 };
             }
-            // From here on the replicas hear nothing, while the masters grant: those want no password, and refuse.
+            // Cut off replication while the masters keep granting. The masters have no password, so they reject a
+            // replica that sends one.
             replicas.forEach(each -> each.ask("CONFIG", "SET", "masterauth", "none-is-wanted"));
             masters.forEach(each -> each.ask("CLIENT", "KILL", "TYPE", "replica"));
             RedisFaults.lack();
@@ -268,7 +272,7 @@ public final class RedisCluster implements Store {
             return 2 * MASTERS;
         }
 
-        /** First the replicas, then each master after a planned failover. */
+        /** Restarts a member. The replicas come first, and then each master after a planned failover. */
         @Override
         public void restartMember(int member) {
             int shard = member % MASTERS;

@@ -3,7 +3,7 @@ package dev.mortise.lock.redis;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Locks in a Cluster keep all rules of {@code docs/spec.md}. */
+/** Runs the kit against a Cluster, to check all rules of {@code docs/spec.md}. */
 class RedisClusterTckTest extends StoreTck {
     @Override
     protected Store store() {

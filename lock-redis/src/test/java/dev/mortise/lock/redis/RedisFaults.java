@@ -17,9 +17,9 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
-/** What befalls Redis servers of a test's own, and their clocks: for the stores of the kit. For one thread at a time. */
+/** Injects process, data and clock faults into test servers, for the kit's stores. Not thread-safe. */
 public final class RedisFaults implements AutoCloseable {
-    /** Those that {@link #begin} causes. */
+    /** The faults that {@link #begin} can inject. */
     public static final Set<Fault> FAULTS = Collections.unmodifiableSet(EnumSet.of(
             Fault.SERVER_STOPPED,
             Fault.SERVER_KILLED,
@@ -28,12 +28,12 @@ public final class RedisFaults implements AutoCloseable {
             Fault.CLOCK_FORWARD,
             Fault.CLOCK_BACK));
 
-    /** How a server keeps its data unless it is told otherwise: what came after the last snapshot is lost in a crash. */
+    /** The default persistence of Redis: a crash loses all writes after the last snapshot. */
     static final List<String> DEFAULT_PERSISTENCE = List.of("--save", "3600 1 300 100 60 10000");
 
     private static final Duration STEP = Duration.ofHours(1);
 
-    /** So long grants go on that an old copy lacks. */
+    /** How long clients keep working after a snapshot or a replication cut, in milliseconds. */
     private static final long LACKING = 200;
 
     private static final String SHIFT = "for _, key in ipairs(redis.call('KEYS', '*')) do"
@@ -44,7 +44,7 @@ public final class RedisFaults implements AutoCloseable {
     private final Optional<ClockShim> shim = ClockShim.compiled();
     private final Map<RedisServer, ClockShim.Clock> clocks = new HashMap<>();
 
-    /** A server whose clock can be stepped, with these settings. */
+    /** Starts a server with these settings, whose clock can be stepped. */
     public RedisServer server(List<String> settings) {
         Optional<ClockShim.Clock> clock = shim.map(ClockShim::clock);
         RedisServer server = new RedisServer(
@@ -53,7 +53,10 @@ public final class RedisFaults implements AutoCloseable {
         return server;
     }
 
-    /** Begins one of {@link #FAULTS} at all of these. What it returns ends it; they answer then. */
+    /**
+     * Injects one of {@link #FAULTS} into all these servers. Closing the result ends the fault, and waits until the
+     * servers respond.
+     */
     public AutoCloseable begin(Fault fault, List<RedisServer> servers) throws Exception {
         switch (fault) {
             case SERVER_STOPPED -> {
@@ -93,7 +96,10 @@ public final class RedisFaults implements AutoCloseable {
                 .until(() -> "up".equals(replica.info("replication").get("master_link_status")));
     }
 
-    /** While clients go on: what they do now is not in what was copied, or heard by who was cut off, before. */
+    /**
+     * Lets the clients make writes that are missing from an earlier copy of the data, or from a replica that was cut
+     * off.
+     */
     static void lack() throws InterruptedException {
         TimeUnit.MILLISECONDS.sleep(LACKING);
     }
@@ -108,7 +114,7 @@ public final class RedisFaults implements AutoCloseable {
         return () -> servers.forEach(each -> set(each, Duration.ZERO, ahead.negated()));
     }
 
-    /** Without a compiler, what expires does so as much sooner as the clock would have gone ahead. */
+    /** Steps the server's clock. Without a C compiler for the clock shim, shifts the keys' expiry times instead. */
     private void set(RedisServer server, Duration ahead, Duration by) {
         ClockShim.Clock clock = clocks.get(server);
         if (clock != null) {
@@ -118,14 +124,14 @@ public final class RedisFaults implements AutoCloseable {
         }
     }
 
-    /** What befalls the servers, and these. */
+    /** Returns {@link #FAULTS} together with these faults. */
     public static Set<Fault> with(Collection<Fault> more) {
         Set<Fault> all = EnumSet.copyOf(FAULTS);
         all.addAll(more);
         return all;
     }
 
-    /** For the report: a store of such servers, by its name there. */
+    /** Describes a store of such servers for the kit's report, under the given name. */
     public Map<String, String> about(String store, RedisServer server) {
         Map<String, String> about = new LinkedHashMap<>();
         about.put("store", store);
@@ -138,7 +144,7 @@ public final class RedisFaults implements AutoCloseable {
         return about;
     }
 
-    /** After the servers have ended. */
+    /** Removes the clock shim. Call it after the servers have stopped. */
     @Override
     public void close() {
         shim.ifPresent(ClockShim::close);

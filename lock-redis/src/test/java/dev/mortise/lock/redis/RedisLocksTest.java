@@ -27,7 +27,7 @@ import redis.clients.jedis.RedisProtocol;
 import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.providers.PooledConnectionProvider;
 
-/** Over the application's own client. */
+/** Tests backends over the application's own Jedis client. */
 @ExtendWith(QuietLog.class)
 class RedisLocksTest {
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
@@ -86,7 +86,7 @@ class RedisLocksTest {
                         .build()) {
                     try (LockBackend backend = over(client)) {
                         assertLocks(backend);
-                        // Its locks are everybody's.
+                        // The backend shares its locks with a client that was opened by URI.
                         Grant held = other.acquire(ScriptsTest.claim("a"), Duration.ZERO)
                                 .grant()
                                 .orElseThrow();
@@ -95,7 +95,7 @@ class RedisLocksTest {
                                 .isEmpty();
                         other.release(held.claim());
                     }
-                    // It stays the caller's, and all is given back to it, in order.
+                    // The client stays open, and all its connections are returned in working order.
                     await().until(() -> client.getPool().getNumActive() == 0);
                     for (int i = 0; i < 8; i++) {
                         assertThat(client.ping()).isEqualTo("PONG");
@@ -106,7 +106,7 @@ class RedisLocksTest {
     }
 
     @Test
-    @SuppressWarnings("deprecation") // What is refused.
+    @SuppressWarnings("deprecation") // The test needs a deprecated constructor of UnifiedJedis.
     void aProvider() throws Exception {
         try (RedisServer server = new RedisServer();
                 PooledConnectionProvider provider =
@@ -124,7 +124,7 @@ class RedisLocksTest {
         }
     }
 
-    /** A pool that has nothing left, and would wait for ever. */
+    /** The pool has no free connection, and has no wait limit of its own. */
     @Test
     void anExhaustedPoolEndsTheCall() throws Exception {
         try (RedisServer server = new RedisServer();
@@ -150,7 +150,7 @@ class RedisLocksTest {
         }
     }
 
-    /** Its own timeouts are far longer than ours. */
+    /** The Jedis client's own timeouts are far longer than the call timeout. */
     @Test
     @RealTime
     void aBlackHoleEndsTheCall() throws Exception {

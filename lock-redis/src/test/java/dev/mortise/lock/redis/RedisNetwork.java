@@ -15,17 +15,17 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 
-/** A network before Redis servers that fails as it is told, and the faults of a store of such servers. */
+/** Injects the kit's faults into a group of Redis servers, each of which is behind a proxy. */
 abstract class RedisNetwork implements Faults, AutoCloseable {
     final RedisFaults servers;
     private final Map<RedisServer, TcpProxy> ways = new LinkedHashMap<>();
 
-    /** With null where nothing befalls the servers. */
+    /** {@code servers} may be null if only network faults are injected. */
     RedisNetwork(RedisFaults servers) {
         this.servers = servers;
     }
 
-    /** The way to this server from now on. */
+    /** Starts a proxy for this server, and registers it. */
     TcpProxy to(RedisServer server) {
         TcpProxy way = to(server.port());
         ways.put(server, way);
@@ -40,17 +40,17 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
         }
     }
 
-    /** The way to a server that had to be told of it before it was started. */
+    /** Registers a proxy that was started first, because the server needed its address at startup. */
     void add(RedisServer server, TcpProxy way) {
         ways.put(server, way);
     }
 
-    /** By which clients, and other servers, reach this one. */
+    /** Returns the proxy's port, through which clients and other servers reach this server. */
     String port(RedisServer server) {
         return String.valueOf(ways.get(server).port());
     }
 
-    /** Those that take writes. */
+    /** Returns the servers that accept writes. */
     abstract List<RedisServer> masters();
 
     List<RedisServer> all() {
@@ -67,7 +67,7 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
         return TcpProxy.loseReplyTo(request -> request.contains("EVAL"), ways.values());
     }
 
-    /** Scripts are writes, and wait at the door; what the test itself asks does not. */
+    /** Pauses writes at the masters. That blocks the scripts, but not the test's own reads. */
     @Override
     public Optional<AutoCloseable> holdUp(String name) {
         List<RedisServer> paused = masters();

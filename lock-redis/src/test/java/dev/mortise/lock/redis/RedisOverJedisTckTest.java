@@ -9,7 +9,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 import java.util.function.Consumer;
 import redis.clients.jedis.RedisClient;
 
-/** The kit on {@link RedisLocks#over}. */
+/** Runs the kit against {@link RedisLocks#over}. */
 @Slow("a second run of the whole kit on this store")
 class RedisOverJedisTckTest extends StoreTck {
     @Override

@@ -31,7 +31,7 @@ import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** URIs, options, and what is looked at when a store is opened. */
+/** Tests URIs, options and the probe. */
 @ExtendWith(QuietLog.class)
 class RedisProviderTest {
     private static LockBackend open(String uri) {
@@ -154,9 +154,9 @@ class RedisProviderTest {
         }
     }
 
-    // ---- Probes ------------------------------------------------------------------------------------------------
+    // ---- The probe
 
-    /** What was logged meanwhile. */
+    /** Runs the work, and returns the messages that the probe logged. */
     private static List<String> logged(Runnable work) {
         List<String> messages = Collections.synchronizedList(new ArrayList<>());
         Logger logger = Logger.getLogger("dev.mortise.lock.redis.Probe");
@@ -275,7 +275,7 @@ class RedisProviderTest {
         }
     }
 
-    /** A server that only tells of itself. */
+    /** Connects to a fake server that returns this text for INFO, and OK for everything else. */
     private static void openFake(String info) throws Exception {
         try (ServerSocket door = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             Thread server = new Thread(() -> {
@@ -289,7 +289,7 @@ class RedisProviderTest {
                         out.write(answer.getBytes(StandardCharsets.US_ASCII));
                     }
                 } catch (java.io.IOException e) {
-                    // The client closed it.
+                    // The client has closed the connection.
                 }
             });
             server.setDaemon(true);

@@ -18,29 +18,26 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** A master, a replica, and sentinels that watch over them. */
+/** A test deployment of a master, a replica, and sentinels that monitor them. */
 public final class RedisSentinels implements Store {
     static final String MASTER = "mymaster";
 
     final List<RedisServer> servers = new ArrayList<>();
     final List<RedisServer> sentinels = new ArrayList<>();
 
-    /** Null where nothing befalls them but what a test does. */
+    /** The kit's fault injector; null if the test injects its own faults. */
     private final Takeover faults;
 
-    /**
-     * A sentinel that does nothing by itself, so that another server takes over when the kit says, and not when the network
-     * was away.
-     */
+    /** Starts a deployment with one sentinel, which fails over only when the kit requests it, never after an outage. */
     static RedisSentinels forTheKit() {
         return new RedisSentinels(1, null, null, Duration.ofMinutes(10), new RedisFaults());
     }
 
     /**
-     * Starts them, and waits until the sentinels know of all.
+     * Starts the servers and the sentinels, and waits until every sentinel has discovered the others and the replica.
      *
-     * @param password of the servers; null for none
-     * @param sentinelPassword null for none
+     * @param password the servers' password; null for none
+     * @param sentinelPassword the sentinels' password; null for none
      */
     public RedisSentinels(int count, String password, String sentinelPassword) {
         this(count, password, sentinelPassword, Duration.ofMillis(1500), null);
@@ -88,7 +85,7 @@ public final class RedisSentinels implements Store {
         }
     }
 
-    /** By which clients, the sentinels and the other server reach this one. */
+    /** Returns the port through which clients, the sentinels and the other server reach this server. */
     private String port(RedisServer server) {
         return faults == null ? String.valueOf(server.port()) : faults.port(server);
     }
@@ -107,7 +104,7 @@ public final class RedisSentinels implements Store {
         return all;
     }
 
-    /** The server that is the master by its own word, and by that of the first sentinel that runs. */
+    /** Returns the first running server that reports itself as a master. */
     RedisServer master() {
         for (RedisServer server : servers) {
             try {
@@ -115,7 +112,7 @@ public final class RedisSentinels implements Store {
                     return server;
                 }
             } catch (java.io.UncheckedIOException e) {
-                // Not this one.
+                // This server is down.
             }
         }
         throw new AssertionError("no master");
@@ -152,13 +149,13 @@ public final class RedisSentinels implements Store {
         master().ask("DEL", StoredLayout.of(StoredLayout.PREFIX, name).lock());
     }
 
-    /** What befalls the two servers, of which each may be the master. */
+    /** Injects faults into the two servers, either of which may be the master. */
     private final class Takeover extends RedisNetwork {
         Takeover(RedisFaults servers) {
             super(servers);
         }
 
-        /** One whose address, for all, is that of the way to it. */
+        /** Starts a server that announces its proxy's address, so that all connections go through the proxy. */
         RedisServer server() {
             int port = Ports.free();
             TcpProxy way = to(port);
@@ -207,7 +204,7 @@ public final class RedisSentinels implements Store {
                     awaitNext(replica);
                     return () -> {
                         follow(leader, replica);
-                        // As a sentinel does to one that it makes a replica.
+                        // A sentinel also disconnects the clients of a master that it demotes.
                         leader.ask("CLIENT", "KILL", "TYPE", "normal");
                         awaitReplica();
                     };
@@ -217,7 +214,7 @@ public final class RedisSentinels implements Store {
                     return () -> {
                         end.close();
                         if (replica.isMaster()) {
-                            // Started anew it is one for itself.
+                            // A restart has made the replica a master.
                             follow(replica, leader);
                         }
                         RedisFaults.awaitReplication(replica);
@@ -231,7 +228,7 @@ public final class RedisSentinels implements Store {
             return 2;
         }
 
-        /** First the replica, then the master after a planned failover. */
+        /** Restarts a member. The replica comes first, and then the master after a planned failover. */
         @Override
         public void restartMember(int member) {
             if (member == 1) {
@@ -243,7 +240,10 @@ public final class RedisSentinels implements Store {
             follow(replica, leader);
         }
 
-        /** The sentinel's master. After a planned failover, the former one still calls itself a master too. */
+        /**
+         * Returns the master according to the sentinel. After a planned failover, the former master still reports
+         * itself as one too.
+         */
         private RedisServer named() {
             String port = master(sentinels.get(0)).get("port");
             return all().stream()
@@ -256,7 +256,7 @@ public final class RedisSentinels implements Store {
             return all().get(1 - all().indexOf(named()));
         }
 
-        /** From here on the replica hears nothing, while the leader grants. */
+        /** Cuts off the replica, and lets the master make grants that the replica misses. */
         private void leave(RedisServer replica) throws InterruptedException {
             replica.ask("REPLICAOF", "127.0.0.1", String.valueOf(Ports.free()));
             RedisFaults.lack();
@@ -269,7 +269,7 @@ public final class RedisSentinels implements Store {
         }
 
         private void failOver(RedisServer replica) {
-            // The sentinel refuses until it has heard from the replica recently.
+            // The sentinel refuses the failover until it has a recent response from the replica.
             await().atMost(Duration.ofSeconds(60))
                     .ignoreExceptionsInstanceOf(AssertionError.class)
                     .until(() -> sentinels.get(0).ask("SENTINEL", "FAILOVER", MASTER) != null);

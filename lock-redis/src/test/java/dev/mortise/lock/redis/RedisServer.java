@@ -23,12 +23,12 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A Redis server of the tests' own: on a free port of the loopback, with its data in a temporary folder, without
- * persistence unless its settings say otherwise. It ends with this JVM at the latest. For any thread, but for starting
- * and ending it.
+ * A Redis server for tests. It listens on a free loopback port, keeps its data in a temporary folder, and has no
+ * persistence unless its settings enable it. It stops when this JVM exits, at the latest. Thread-safe, except for
+ * starting and stopping.
  */
 public final class RedisServer implements AutoCloseable {
-    /** Its log, and what it knows of a Cluster: no data. */
+    /** The files that do not count as data: the log and the Cluster configuration. */
     private static final Set<String> KEPT = Set.of("log", "nodes.conf");
 
     private final ServerProcess process = new ServerProcess();
@@ -36,33 +36,37 @@ public final class RedisServer implements AutoCloseable {
     private final List<String> settings;
     private final Map<String, String> environment = new LinkedHashMap<>();
 
-    /** For a sentinel, which does not start without a file that it may write. */
+    /**
+     * The lines of a sentinel's configuration file; empty for a server. A sentinel does not start without a writable
+     * file.
+     */
     private final List<String> file;
 
     private int port;
 
-    /** How a test talks to the server: with nothing of the library under test. */
+    /** The password that {@link #ask} sends; null if the server has none. */
     private String password;
 
     /**
-     * Starts one.
+     * Starts a server.
      *
-     * @param settings words of its command line over the defaults, {@code --appendonly yes}, each word by itself
+     * @param settings command-line arguments that override the defaults, one word each, such as {@code "--appendonly",
+     *     "yes"}
      */
     public RedisServer(String... settings) {
         this(Map.of(), settings);
     }
 
-    /** With variables in its environment. */
+    /** Starts a server with additional environment variables. */
     public RedisServer(Map<String, String> environment, String... settings) {
         this(environment, List.of(), settings);
     }
 
     /**
-     * A sentinel.
+     * Starts a sentinel.
      *
-     * @param file the lines of its file, {@code sentinel monitor ...}
-     * @param settings as for a server
+     * @param file the lines of its configuration file, such as {@code sentinel monitor ...}
+     * @param settings command-line arguments, as for a server
      */
     static RedisServer sentinel(List<String> file, String... settings) {
         return new RedisServer(Map.of(), file, settings);
@@ -80,7 +84,7 @@ public final class RedisServer implements AutoCloseable {
         start();
     }
 
-    /** Starts it again, on the port that it had and with the data that is left. Returns when it answers. */
+    /** Starts the server again, on its previous port and with its remaining data. Returns when it responds. */
     public void start() {
         process.start(this::command, this::answers);
     }
@@ -122,21 +126,21 @@ public final class RedisServer implements AutoCloseable {
         return process.pid();
     }
 
-    /** Where its data and its log are. */
+    /** Returns the folder with the server's data and log. */
     public Path folder() {
         return folder;
     }
 
-    /** What it wrote to its log. */
+    /** Returns the text of the server's log. */
     public String log() {
         return process.log();
     }
 
     /**
-     * One command on a connection of its own.
+     * Sends one command on a new connection, without using Jedis or Mortise.
      *
-     * @return text, a Long, null, or a list of these
-     * @throws AssertionError if the server answers with an error
+     * @return a String, a Long, null, or a list of these
+     * @throws AssertionError if the server responds with an error
      */
     public Object ask(String... words) {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {
@@ -199,7 +203,7 @@ public final class RedisServer implements AutoCloseable {
         return line.substring(0, line.length() - 1);
     }
 
-    /** A section of INFO. */
+    /** Returns the fields of one section of INFO. */
     public Map<String, String> info(String section) {
         Map<String, String> info = new LinkedHashMap<>();
         for (String line : ((String) ask("INFO", section)).split("\r\n", -1)) {
@@ -211,7 +215,7 @@ public final class RedisServer implements AutoCloseable {
         return info;
     }
 
-    /** How often each command was called since {@code CONFIG RESETSTAT}, those inside scripts too. */
+    /** Returns how often each command has run since {@code CONFIG RESETSTAT}, including calls inside scripts. */
     public Map<String, Long> calls() {
         Map<String, Long> calls = new LinkedHashMap<>();
         info("commandstats")
@@ -225,23 +229,25 @@ public final class RedisServer implements AutoCloseable {
         return ((List<?>) ask("ROLE")).get(0).equals("master");
     }
 
-    /** STOP or CONT. */
+    /** Sends a signal, such as STOP or CONT, to the server's process. */
     public void signal(String name) {
         process.signal(name);
     }
 
-    /** By SIGKILL: memory is lost, files stay. */
+    /** Kills the server with SIGKILL. Its files remain. */
     public void kill() {
         process.kill();
     }
 
-    /** Shuts it down cleanly, and starts it with its data. */
+    /** Shuts the server down cleanly, and starts it again with its data. */
     public void restart() {
         process.stop("TERM");
         start();
     }
 
-    /** Removes the data of a server that does not run: it starts again as a new one, in a Cluster at its old place. */
+    /**
+     * Deletes the data of a stopped server, so that it starts empty. A Cluster node keeps its identity and its slots.
+     */
     public void wipe() {
         try (Stream<Path> files = Files.walk(folder)) {
             for (Path each : files.sorted(Comparator.reverseOrder()).collect(Collectors.toList())) {
@@ -254,7 +260,9 @@ public final class RedisServer implements AutoCloseable {
         }
     }
 
-    /** A copy of its data as they are now, also of a server that writes no snapshots by itself. */
+    /**
+     * Saves the current data and returns a copy of the files. Also works if the server takes no snapshots by itself.
+     */
     Path copy() {
         if (!process.await(this::saves)) {
             throw new AssertionError("redis-server has exited: " + log());
@@ -277,7 +285,7 @@ public final class RedisServer implements AutoCloseable {
         }
     }
 
-    /** Gives a server that does not run the data of a {@link #copy}, once. */
+    /** Replaces the data of a stopped server with a {@link #copy}, and deletes the copy. */
     void restore(Path copy) {
         wipe();
         copy(copy, folder);

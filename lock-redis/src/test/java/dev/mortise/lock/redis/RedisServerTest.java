@@ -9,7 +9,7 @@ import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** The tests' own tool does what the tests believe. */
+/** Tests the {@link RedisServer} fixture itself. */
 @RealTime
 class RedisServerTest {
     @Test

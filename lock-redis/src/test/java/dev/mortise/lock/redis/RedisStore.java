@@ -16,9 +16,9 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
-/** One Redis, and a network before it that fails as it is told. */
+/** One Redis server behind a proxy that injects network faults. */
 final class RedisStore implements Store {
-    /** Long enough for a busy machine. A test that waits for a timeout sets a shorter one. */
+    /** This timeout is long enough for a busy machine. A test that waits for a timeout sets a shorter one. */
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
     final RedisServer server;
@@ -29,7 +29,7 @@ final class RedisStore implements Store {
         this(null, new RedisServer(settings));
     }
 
-    /** One that keeps its data as a server does by default. */
+    /** Starts a server with the default persistence of Redis, and with support for all the kit's faults. */
     static RedisStore forTheKit() {
         RedisFaults servers = new RedisFaults();
         return new RedisStore(servers, servers.server(RedisFaults.DEFAULT_PERSISTENCE));
@@ -61,12 +61,12 @@ final class RedisStore implements Store {
         return connect(callTimeout, Map.of());
     }
 
-    /** A client over the network that fails. */
+    /** Connects a client through the proxy. */
     RedisBackend connect(Duration callTimeout, Map<String, String> options) {
         return connect(network.port(), callTimeout, options);
     }
 
-    /** A client whose requests vanish from now on. */
+    /** Connects a client, and then makes the proxy drop all requests. */
     RedisBackend connectThroughBlackHole(Duration callTimeout) {
         network.heal();
         RedisBackend backend = connect(callTimeout, Map.of());
@@ -74,7 +74,10 @@ final class RedisStore implements Store {
         return backend;
     }
 
-    /** For work that waits: since JDK 25 all futures share a pool, on a small machine with one thread. */
+    /**
+     * Runs blocking work on a new thread. Since JDK 25, futures always use the common pool, which has one thread on a
+     * small machine.
+     */
     static void inAThread(Runnable work) {
         Thread thread = new Thread(work, "test");
         thread.setDaemon(true);
@@ -115,7 +118,10 @@ final class RedisStore implements Store {
         server.close();
     }
 
-    /** Comes back as the client does, when it was told to: where nobody tells of releases yet, a backend does not wait. */
+    /**
+     * Waits for the lock in the background, for up to a minute. Like the engine, it retries after the suggested pause,
+     * because a backend without a subscription returns early.
+     */
     static CompletableFuture<Attempt> waiting(LockBackend backend, String name) {
         Claim claim = ScriptsTest.claim(name);
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);

@@ -35,7 +35,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Who may lock: passwords, and the fewest rights with which everything works. */
+/** Tests passwords, and the minimal ACL permissions with which everything works. */
 @ExtendWith(QuietLog.class)
 class RightsTest {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
@@ -43,7 +43,7 @@ class RightsTest {
 
     static final List<String> RIGHTS = PrintedRights.of("redis.md");
 
-    /** With these the store is also checked when it is opened. */
+    /** The additional permissions that the probe needs. */
     private static final List<String> LOOKS = List.of("+info", "+config|get");
 
     private static RedisServer server;
@@ -151,7 +151,7 @@ class RightsTest {
                 RedisStore::inAThread);
     }
 
-    /** All that a backend does, and all of it well. */
+    /** Runs each lock operation of the backend, and checks its result. */
     private static void everything(LockBackend backend) throws Exception {
         Grant held = acquire(backend, "a");
         CompletableFuture<Attempt> wait = waiting(backend, "a");
@@ -181,7 +181,7 @@ class RightsTest {
         }
     }
 
-    /** An idle connection is tried before it is used; that a user may not ask is an answer, too. */
+    /** An idle connection is checked with PING, and a NOPERM reply also proves that it works. */
     @Test
     @RealTime
     void theRightToPingIsNotNeeded() throws Exception {
@@ -195,7 +195,7 @@ class RightsTest {
         }
     }
 
-    /** The one that the backend has. */
+    /** Returns the id of the backend's only connection. */
     private static String connection() {
         List<String> all = ((String) server.ask("CLIENT", "LIST"))
                 .lines()
@@ -205,7 +205,7 @@ class RightsTest {
         return all.get(0).substring(0, all.get(0).indexOf(' '));
     }
 
-    /** Whoever may not look at the server locks all the same, and is told what was not checked. */
+    /** A user who may not run INFO can still lock, and gets a warning about the skipped checks. */
     @Test
     void withoutTheRightToLookMoreIsNotChecked() throws Exception {
         user("least", "secret", RIGHTS);
@@ -261,7 +261,7 @@ class RightsTest {
         }
     }
 
-    /** It has been taken: it is given back, or said to be there. */
+    /** The lock is already taken when WAIT is refused, so the backend must release it. */
     @Test
     void whoMayNotWaitForReplicasKeepsNothing() throws Exception {
         user("least", "secret", without("+info"));
@@ -289,7 +289,7 @@ class RightsTest {
         }
     }
 
-    /** Waiters then ask again and again; said once. */
+    /** The waiters poll instead, and the warning is logged once. */
     @Test
     void whoMayNotSubscribeIsToldOnce() throws Exception {
         user("least", "secret", without("+subscribe"));
@@ -325,7 +325,10 @@ class RightsTest {
         }
     }
 
-    /** Released all the same; said once. The right to see who listens is not needed, but for speed. */
+    /**
+     * The release still works, and the warning is logged once. The permission to count subscribers only affects speed,
+     * so its absence is not logged.
+     */
     @Test
     void whoMayNotPublishIsTold() throws Exception {
         for (String right : List.of("+publish", "&mortise:*", "+pubsub|numsub")) {
@@ -406,7 +409,7 @@ class RightsTest {
                 .hasMessageContaining("user is given without a password");
     }
 
-    /** A password where the server has none: not locked out by a guess that it does not need. */
+    /** The client sends a password to a server that has none. The error explains this without showing the password. */
     @Test
     void aPasswordThatNobodyAskedForIsRefused() {
         try (RedisServer open = new RedisServer()) {
@@ -421,7 +424,9 @@ class RightsTest {
         }
     }
 
-    /** Rotated under a running client: its connections stay what they are; new ones are refused with the reason. */
+    /**
+     * The password is changed under a running client. Its new connections are refused, and the error gives the reason.
+     */
     @Test
     void aPasswordThatWasChangedIsToldWhenConnectionsAreMadeAnew() throws Exception {
         List<String> all = new ArrayList<>(RIGHTS);
@@ -432,7 +437,7 @@ class RightsTest {
             user("least", "changed", all);
             server.ask("CLIENT", "KILL", "USER", "least");
             LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> backend.renew(List.of(held)));
-            // Killed under the renewal, or refused when it connects again.
+            // The first renewals may fail on a killed connection, before a new connection is refused.
             for (int i = 0; i < 3 && e != null && !e.getMessage().contains("WRONGPASS"); i++) {
                 e = catchThrowableOfType(LockStoreException.class, () -> backend.renew(List.of(held)));
             }

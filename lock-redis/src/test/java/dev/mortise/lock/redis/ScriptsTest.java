@@ -25,7 +25,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** What the scripts do in the server: commands and keys, counted; formats; what becomes of the tokens. */
+/** Tests the scripts' effects in the server: command counts, keys, formats and tokens. */
 @ExtendWith(QuietLog.class)
 class ScriptsTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
@@ -54,7 +54,7 @@ class ScriptsTest {
         backend.close();
     }
 
-    /** What the server was asked, without what the tests themselves ask. */
+    /** Returns the server's command counts, without the commands that the tests themselves send. */
     static Map<String, Long> commands(RedisServer server) {
         Map<String, Long> calls = server.calls();
         calls.keySet().removeAll(List.of("config|resetstat", "info", "client|list", "pubsub|channels"));
@@ -83,7 +83,7 @@ class ScriptsTest {
 
     @Test
     void oneRequestEach() throws InterruptedException {
-        // So that the scripts are there.
+        // Load the scripts first.
         Grant first = acquire(claim("a"));
         backend.renew(List.of(first));
         backend.release(first.claim());
@@ -122,7 +122,7 @@ class ScriptsTest {
         assertThat(renewal.ended()).containsExactly(grants.get(500));
         assertThat(store.server.calls()).containsEntry("evalsha", 1000L).containsEntry("pexpire", 999L);
         assertThat(ttl(keys("many-7").lock())).isGreaterThan(20_000);
-        // One write of a hundred kilobytes and some, read in pieces of sixteen, and our own question.
+        // The server reads the pipeline of over 100 KB in pieces of 16 KB, and then the test's INFO request.
         assertThat(after - packets).isLessThan(30);
     }
 
@@ -202,7 +202,7 @@ class ScriptsTest {
         assertThatThrownBy(() -> backend.acquire(claim("fenced"), Duration.ZERO))
                 .hasMessageContaining("choose another prefix");
         assertThatThrownBy(() -> backend.release(hurt.claim())).isInstanceOf(LockStoreException.class);
-        // One that cannot be told is unknown, and does not cost the others theirs.
+        // A lease whose key has the wrong type stays unknown, and the others are still renewed.
         Renewal renewal = backend.renew(List.of(hurt, well));
         assertThat(renewal.live()).extracting(Grant::claim).containsExactly(well.claim());
         assertThat(renewal.ended()).isEmpty();
@@ -233,7 +233,7 @@ class ScriptsTest {
         assertThat(token).isBetween(micros, micros + TimeUnit.MINUTES.toMicros(1));
     }
 
-    /** An owner with another token than its claim's has no part in it. */
+    /** The right owner with the wrong token can neither renew nor hand over the claim. */
     @Test
     void aClaimIsItsOwnerAndItsToken() throws InterruptedException {
         Grant grant = acquire(claim("a"));
@@ -243,7 +243,7 @@ class ScriptsTest {
         assertThat(backend.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** The clock of the server went back: the fence is ahead of it. */
+    /** A fence that is ahead of the server's clock imitates a clock that was set back. */
     @Test
     void tokensGrowWhenTheClockGoesBack() throws InterruptedException {
         long ahead = 4_102_444_800_000_000L;
@@ -270,7 +270,7 @@ class ScriptsTest {
         }
     }
 
-    /** A heir's token grows although the fence went: the holder's own is known. */
+    /** An heir's token grows even if the fence is lost, because the lock key has the holder's token. */
     @Test
     void adoptGrowsWithoutTheFence() throws InterruptedException {
         long ahead = 4_102_444_800_000_000L;
@@ -280,7 +280,10 @@ class ScriptsTest {
         assertThat(backend.adopt(grant, claim("a")).orElseThrow().token()).isGreaterThan(grant.token());
     }
 
-    /** What a clock set back leaves: an end that is far away, or an administrator's PERSIST. */
+    /**
+     * A refused acquire cuts an expiry that is too far away (after a backward clock step) or missing (after PERSIST) to
+     * one lease.
+     */
     @Test
     void aLeaseIsNeverLongerThanItself() throws InterruptedException {
         for (boolean persisted : List.of(true, false)) {
@@ -298,7 +301,7 @@ class ScriptsTest {
         }
     }
 
-    /** The stand-in for a clock that is set forward: the lease ends early, and the next token is larger. */
+    /** Imitates a forward clock step: the lease ends early, and the next token is larger. */
     @Test
     void anEarlyEndIsHarmlessToTokens() throws InterruptedException {
         Grant first = acquire(claim("a"));
@@ -384,7 +387,7 @@ class ScriptsTest {
         assertThat(holder.rest()).isBetween(Duration.ofSeconds(20), Duration.ofSeconds(31));
     }
 
-    /** A million names one after the other leave nothing in the client but what it began with. */
+    /** Using many names in turn leaves the client with only one connection. */
     @Test
     void nothingOfANameStaysInTheClient() throws Exception {
         for (int i = 0; i < 2000; i++) {

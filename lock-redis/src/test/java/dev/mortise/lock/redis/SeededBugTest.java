@@ -19,7 +19,7 @@ import redis.clients.jedis.Protocol;
 import redis.clients.jedis.args.Rawable;
 import redis.clients.jedis.providers.ConnectionProvider;
 
-/** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
+/** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
 @ExtendWith(QuietLog.class)
 class SeededBugTest {
@@ -31,7 +31,7 @@ class SeededBugTest {
                 .keySet());
     }
 
-    /** Its clients send a script for a release that does not ask whose claim it is. */
+    /** A store whose clients send a release script that does not check the owner. */
     private record Careless(RedisStore right) implements Store {
         @Override
         public LockBackend connect() {

@@ -36,7 +36,7 @@ import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
 
-/** Locks at the master that Sentinel names, also when it becomes another. */
+/** Tests locks at the master that Sentinel reports, including failovers. */
 @ExtendWith(QuietLog.class)
 @RealTime
 class SentinelTest {
@@ -78,7 +78,7 @@ class SentinelTest {
         assertThat(backend.release(next.claim())).isTrue();
     }
 
-    /** From the first lock to the one after the master was killed, in one life of three sentinels. */
+    /** Runs several cases against one deployment with three sentinels. The last one kills the master. */
     @Test
     @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
     void theMasterMayBecomeAnother() throws Exception {
@@ -97,7 +97,7 @@ class SentinelTest {
         String sentinel = "127.0.0.1:" + all.sentinels.get(0).port();
         assertThat(refusal(uri.replace(RedisSentinels.MASTER, "othermaster"), Map.of()))
                 .contains("othermaster", "knows no master of this name", sentinel, "sentinel.conf");
-        // Also when others cannot be asked at all.
+        // The reason is also reported if another sentinel is unreachable.
         int gone = Ports.free();
         assertThat(refusal("redis+sentinel://127.0.0.1:" + gone + "," + sentinel + "/othermaster", Map.of()))
                 .contains("127.0.0.1:" + gone, "refused", sentinel + " knows no master of this name", "sentinel.conf");
@@ -110,7 +110,7 @@ class SentinelTest {
                 .contains("is a replica of 127.0.0.1:" + all.servers.get(0).port(), "redis+sentinel://");
     }
 
-    /** One refuses, one hangs, one answers: a call still ends well in its time. */
+    /** One sentinel refuses connections, one hangs and one responds. All calls still succeed. */
     private static void someSentinelsMayBeDown(RedisSentinels all) throws Exception {
         try (TcpProxy hole = new TcpProxy(all.sentinels.get(1).port())) {
             hole.requests(TcpProxy.Mode.DROP);
@@ -148,24 +148,23 @@ class SentinelTest {
             try (Lease lease = client.lock("l").acquire()) {
                 tokens.add(lease.token());
             }
-            // The master dies without its replica: what was granted last is not known to it.
+            // Cut off the replica, so that it misses the master's last grant.
             next.ask("REPLICAOF", "127.0.0.1", String.valueOf(Ports.free()));
             Grant unknown = acquire(backend, "unknown");
             next.ask("REPLICAOF", "127.0.0.1", String.valueOf(old.port()));
             assertThat(unknown.token()).isPositive();
             old.kill();
-            // Within the patience, whatever the moment: the client asks again after "no answer".
+            // The client retries through the failover, and gets the lock within its patience.
             Optional<Lease> late = tryFor(client, "l", Duration.ofSeconds(90));
             assertThat(late).isPresent();
             assertThat(late.orElseThrow().token()).isGreaterThan(tokens.get(1));
             late.orElseThrow().close();
-            // So does one over the application's client, which finds the next master by itself.
+            // A backend over the application's client also recovers, because Jedis finds the new master.
             Lease its = tryFor(over, "l", Duration.ofSeconds(90)).orElseThrow();
             assertThat(its.token()).isGreaterThan(late.orElseThrow().token());
             its.close();
             assertThat(((List<?>) next.ask("ROLE")).get(0)).isEqualTo("master");
-            // Whoever waited was woken: he has it now, or was told that there was no answer, or waits at the new
-            // master.
+            // The waiter was woken. It now has the lock, has failed, or waits at the new master.
             String channel = StoredLayout.of(StoredLayout.PREFIX, "held").channel();
             await().atMost(Duration.ofSeconds(30))
                     .until(() -> wait.isDone() || ((List<?>) next.ask("PUBSUB", "CHANNELS")).contains(channel));
@@ -178,10 +177,10 @@ class SentinelTest {
                 after = granted(backend, "held");
             }
             assertThat(after.token()).isGreaterThan(held.token());
-            // Not known to the new master, and its next token is larger all the same.
+            // The new master never saw this grant, but its next token is still larger.
             Grant again = granted(backend, "unknown");
             assertThat(again.token()).isGreaterThan(unknown.token());
-            // The old one comes back, and is made a replica.
+            // The sentinels make the old master a replica when it comes back.
             old.start();
             await().atMost(Duration.ofSeconds(60))
                     .until(() -> ((List<?>) old.ask("ROLE")).get(0).equals("slave"));
@@ -218,7 +217,10 @@ class SentinelTest {
                 Map.of());
     }
 
-    /** Publishes no {@code +switch-master}, as if the client had missed it. */
+    /**
+     * Points the sentinel to another master without publishing {@code +switch-master}, as if the client had missed that
+     * message.
+     */
     private static void silentlyName(RedisServer sentinel, RedisServer master) {
         sentinel.ask("SENTINEL", "REMOVE", "mymaster");
         sentinel.ask("SENTINEL", "MONITOR", "mymaster", "127.0.0.1", String.valueOf(master.port()), "1");
@@ -263,7 +265,7 @@ class SentinelTest {
         }
     }
 
-    /** Without a notification, the call that a demoted master refuses finds the new one. */
+    /** Even without a notification, a call that the demoted master refuses finds the new master. */
     @Test
     void aDemotedMasterIsLeft() throws Exception {
         try (RedisServer first = new RedisServer("--repl-diskless-sync-delay", "0");
@@ -295,7 +297,7 @@ class SentinelTest {
         }
     }
 
-    /** A call that finds the master gone waits for the next one, as long as it may. */
+    /** A call that finds the master down waits for the next one, within its call timeout. */
     @Test
     void aCallWaitsForTheNextMaster() throws Exception {
         try (RedisServer first = new RedisServer();
@@ -305,7 +307,8 @@ class SentinelTest {
                         "redis+sentinel://127.0.0.1:" + sentinel.port() + "/mymaster", Map.of(), LEASE)) {
             await().until(() -> listeners(sentinel) == 1);
             first.kill();
-            // Uses up the connection to the dead master, and blocks until there is a new one.
+            // The first call may fail on the connection to the dead master. The next one blocks until there is a new
+            // master.
             CompletableFuture<Boolean> found = CompletableFuture.supplyAsync(
                     () -> {
                         try {
@@ -332,7 +335,7 @@ class SentinelTest {
         }
     }
 
-    /** Also when the close comes before Jedis has subscribed. */
+    /** The listener must end even if the close comes before Jedis has subscribed. */
     @Test
     void aClosedClientLeavesNoListener() throws Exception {
         try (RedisServer master = new RedisServer();
@@ -347,7 +350,7 @@ class SentinelTest {
         }
     }
 
-    /** Servers and sentinels with a password each. */
+    /** The servers and the sentinels have different passwords. */
     @Test
     @Slow("login configuration")
     void passwordsAreForServersAndForSentinels() throws Exception {
@@ -358,7 +361,7 @@ class SentinelTest {
                 everything(backend);
                 assertThat(backend.toString()).doesNotContain("for-servers", "for-sentinels");
             }
-            // The least rights, at both. Without the right to subscribe, Jedis polls the sentinel.
+            // Use the minimal permissions at both. Without permission to subscribe, Jedis polls the sentinel.
             List<String> rights = RightsTest.RIGHTS;
             RightsTest.user(all.servers.get(0), "least", "at-servers", rights);
             RightsTest.user(

@@ -17,7 +17,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** What befalls the server: tokens grow through all of it; exclusion does not, and that is shown. */
+/** Tokens keep growing through restarts and failovers. The tests also show the cases in which exclusion is lost. */
 @ExtendWith(QuietLog.class)
 @RealTime
 class SurvivalTest {
@@ -29,7 +29,7 @@ class SurvivalTest {
         return RedisStore.connect(server.port(), RedisStore.CALL_TIMEOUT, Map.of());
     }
 
-    /** The first answer after a restart may be that of a connection that the restart broke. */
+    /** Acquires with one retry, because the first request after a restart may use a broken connection. */
     private static Grant afterRestart(RedisBackend backend) throws InterruptedException {
         try {
             return acquire(backend);
@@ -49,7 +49,8 @@ class SurvivalTest {
                 last = grant.token();
                 server.kill();
                 server.start();
-                // Known to be unsafe: the first holder still counts on it. The token tells them apart.
+                // This is a known loss of exclusion: the first holder still relies on its lease. The second holder's
+                // token is larger.
                 try (RedisBackend other = connect(server)) {
                     Grant second = acquire(other);
                     assertThat(second.token()).isGreaterThan(grant.token());
@@ -95,7 +96,7 @@ class SurvivalTest {
         }
     }
 
-    /** Ends by the server's wall clock, so the time that it was down counts. */
+    /** A lease expires by the server's wall clock, so the server's downtime counts. */
     @Test
     void aLeaseGoesOnWhileTheServerIsDown() throws Exception {
         try (RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always");
@@ -112,7 +113,7 @@ class SurvivalTest {
         }
     }
 
-    /** RD-13: a replica that missed the grants takes over. */
+    /** A replica that has missed grants takes over. */
     @Test
     void tokensGrowAcrossThePromotionOfAStaleReplica() throws Exception {
         try (RedisServer master = new RedisServer();
@@ -124,12 +125,13 @@ class SurvivalTest {
             before.release(first.claim());
             await().until(() ->
                     replica.ask("GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()) != null);
-            // From here on the replica hears nothing.
+            // The replica receives no further writes.
             link.replies(TcpProxy.Mode.DROP);
             Grant second = acquire(before);
             replica.ask("REPLICAOF", "NO", "ONE");
             try (RedisBackend after = connect(replica)) {
-                // Known to be unsafe: two holders. The resource refuses the older.
+                // This is a known loss of exclusion: there are two holders. A fenced resource would reject the older
+                // token.
                 Grant third = acquire(after);
                 assertThat(third.token()).isGreaterThan(second.token());
                 assertThat(before.renew(List.of(second)).live()).hasSize(1);
@@ -164,7 +166,7 @@ class SurvivalTest {
                 assertThat(backend.renew(List.of(grant)).live()).hasSize(1);
                 Grant heir = backend.adopt(grant, ScriptsTest.claim("a")).orElseThrow();
                 assertThat((String) replica.ask("GET", lock)).endsWith(heir.owner());
-                // A replica that hears nothing acknowledges nothing.
+                // A replica that receives no writes acknowledges none.
                 link.replies(TcpProxy.Mode.HOLD);
                 assertThatThrownBy(() -> backend.renew(List.of(heir))).isInstanceOf(LockStoreException.class);
                 assertThat(backend.release(heir.claim())).isTrue();
@@ -172,7 +174,7 @@ class SurvivalTest {
                 assertThat(few).hasMessageContaining("0 of 1 replicas").hasMessageContaining("was released");
                 assertThat(few.mayHaveTakenEffect()).isFalse();
                 assertThat(master.ask("EXISTS", lock)).isEqualTo(0L);
-                // Somebody else's lock is told of at once, whatever the replicas do.
+                // A refusal does not wait for the replicas.
                 try (RedisBackend other = connect(master)) {
                     Grant held = acquire(other);
                     assertThat(backend.acquire(ScriptsTest.claim("a"), Duration.ZERO)

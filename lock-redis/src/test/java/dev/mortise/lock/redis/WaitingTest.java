@@ -35,7 +35,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Waiting for a release: one connection, little polling, and no wake-up that is lost for ever. */
+/** Waiters share one connection and rarely poll, and a lost notification only delays them. */
 @ExtendWith(QuietLog.class)
 class WaitingTest {
     private static final Duration LONG = Duration.ofSeconds(60);
@@ -43,7 +43,10 @@ class WaitingTest {
     private RedisStore store;
     private RedisBackend holder;
 
-    /** Does not poll unless a test replaces it, so only a notification or the end of a lease wakes it. */
+    /**
+     * The waiting client. It does not poll unless a test replaces it, so only a notification or the end of a lease
+     * wakes it.
+     */
     private RedisBackend waiter;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
@@ -51,10 +54,10 @@ class WaitingTest {
     @BeforeEach
     void start() throws InterruptedException {
         store = new RedisStore();
-        // The holder is not behind the network that fails.
+        // The holder connects directly, so that network faults do not affect it.
         holder = RedisStore.connect(store.server.port(), RedisStore.CALL_TIMEOUT, Map.of());
         waiter = withoutPolling(RedisStore.CALL_TIMEOUT);
-        // So that the server has the scripts, and each run of them is one request.
+        // Load the scripts, so that each later run is one request.
         holder.release(hold("scripts").claim());
     }
 
@@ -73,7 +76,7 @@ class WaitingTest {
         return backend;
     }
 
-    /** For a test that waits until a call times out. */
+    /** Reconnects with a short call timeout, for a test that waits until a call times out. */
     private void useShortCallTimeout() {
         waiter.close();
         waiter = withoutPolling(Duration.ofSeconds(3));
@@ -94,7 +97,7 @@ class WaitingTest {
                 .orElseThrow();
     }
 
-    /** As the engine does it: a backend that cannot be told of a release may come back early. */
+    /** Waits in the background. Like the engine, it retries, because a backend without a subscription returns early. */
     private Future<Attempt> wait(String name, Duration patience) {
         return wait(() -> ScriptsTest.claim(name), patience);
     }
@@ -176,7 +179,7 @@ class WaitingTest {
             waits.add(wait("n-" + i, LONG));
         }
         await().atMost(Duration.ofSeconds(20)).until(() -> channels().size() == 200);
-        // Each has asked again since.
+        // Each waiter has sent a second request after subscribing.
         await().atMost(Duration.ofSeconds(20)).until(() -> tries() >= 200 + 200 + 200);
         assertThat(subscribers()).isEqualTo(1);
         await().during(Duration.ofMillis(1500))
@@ -189,7 +192,10 @@ class WaitingTest {
         }
     }
 
-    /** Until hints come: on a busy machine a short time may be over before. */
+    /**
+     * Waits for the held lock until the client has a subscription. On a busy machine, one short wait may end too soon
+     * for that.
+     */
     private void waitInVain(String name) throws InterruptedException {
         do {
             assertThat(waiter.acquire(ScriptsTest.claim(name), Duration.ofMillis(300))
@@ -205,7 +211,7 @@ class WaitingTest {
         waitInVain("a");
         assertThat(subscribers()).isEqualTo(1);
         await().atMost(Duration.ofSeconds(30)).until(() -> channels().isEmpty() && subscribers() == 0);
-        // And comes back.
+        // The next waiter subscribes again.
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1);
         holder.release(held.claim());
@@ -222,11 +228,14 @@ class WaitingTest {
         holder.release(held.claim());
         granted(wait);
         assertThat(store.server.calls()).doesNotContainKeys("subscribe", "unsubscribe");
-        // The waiter's question, and the release.
+        // The two requests are the waiter's acquire and the release.
         assertThat(tries()).isEqualTo(2);
     }
 
-    /** Between the question and the subscription somebody released: nobody is told, and nobody needs to be. */
+    /**
+     * The release falls between the first request and the subscription. There is no notification, but the waiter
+     * retries after subscribing.
+     */
     @Test
     void aReleaseBeforeTheSubscriptionIsNotMissed() throws Exception {
         Grant held = hold("a");
@@ -238,7 +247,7 @@ class WaitingTest {
         granted(wait);
     }
 
-    /** The acknowledgement of the subscription is late, and the release comes before it. */
+    /** The release happens while the acknowledgement of the subscription is delayed. */
     @Test
     void aReleaseBehindASlowAcknowledgementIsNotMissed() throws Exception {
         Grant held = hold("a");
@@ -254,7 +263,7 @@ class WaitingTest {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1);
-        // The release falls into the gap.
+        // The release happens while the waiter is disconnected.
         store.network.refuse(true);
         store.network.cut();
         holder.release(held.claim());
@@ -262,7 +271,7 @@ class WaitingTest {
         try {
             granted(wait);
         } catch (ExecutionException e) {
-            // Its question ran into the gap: told as what it is.
+            // The waiter's retry may have failed during the outage.
             assertThat(e.getCause()).isInstanceOf(LockStoreException.class);
         }
         Grant other = hold("b");
@@ -273,7 +282,7 @@ class WaitingTest {
         granted(again);
     }
 
-    /** The server ends the subscriber's connection alone, at the very moment of the release. */
+    /** The server closes only the subscriber's connection, just before the release. */
     @Test
     void aKilledSubscriberLosesNothing() throws Exception {
         for (int i = 0; i < 10; i++) {
@@ -305,7 +314,7 @@ class WaitingTest {
         }
     }
 
-    /** Most of them find the queue full. */
+    /** Most of the clients find the queue full. */
     @Test
     @Slow("request counts of 200 clients")
     void aCrowdSendsAtMostOneRequestPerClientAndSecond() throws Exception {
@@ -339,7 +348,7 @@ class WaitingTest {
         }
     }
 
-    /** A holder that renews is asked for once a lease, no more. */
+    /** While the holder keeps renewing, a waiter sends at most one request per remaining lease. */
     @Test
     @Slow("request counts over several leases")
     void atMostOnePollForEachRestOfALease() throws Exception {
@@ -356,7 +365,8 @@ class WaitingTest {
             TimeUnit.MILLISECONDS.sleep(200);
         }
         long lasted = System.nanoTime() - start;
-        // A question finds what is left after the last renewal, which is at least half of the lease on a slow machine.
+        // Each poll sees the lease that remains after the last renewal, which is at least half of it even on a slow
+        // machine.
         assertThat(tries() - renewals).isBetween(1L, 2 + lasted / TimeUnit.MILLISECONDS.toNanos(400));
         holder.release(held.claim());
         granted(wait);
@@ -415,7 +425,9 @@ class WaitingTest {
                 .noneMatch(t -> t.getName().startsWith("mortise-redis-subscribe")));
     }
 
-    /** A black hole between the subscriber and the server is noticed, although nothing is ever sent to it. */
+    /**
+     * The client notices a subscriber connection that drops all responses, although it has no request to send on it.
+     */
     @Test
     @Slow("wake-up latency")
     void aSilentConnectionIsNoticed() throws Exception {
@@ -423,21 +435,21 @@ class WaitingTest {
         Grant held = hold("a", Duration.ofMinutes(5));
         Future<Attempt> wait = wait("a", Duration.ofMinutes(5));
         await().until(() -> line("a").size() == 1);
-        // Requests go on: by the end of the connection the server is to learn that it was given up.
+        // Only replies are dropped, so that the server sees the client close the connection.
         store.network.replies(TcpProxy.Mode.DROP);
         holder.release(held.claim());
-        // After a while it is asked for a sign of life, and given up when there is none.
+        // The client checks the idle connection, and closes it when no response arrives.
         await().atMost(Duration.ofSeconds(40)).until(() -> subscribers() == 0);
         store.network.heal();
         try {
             granted(wait);
         } catch (ExecutionException e) {
-            // Woken, it asked, and had no answer.
+            // The waiter woke and retried, but got no response.
             assertThat(e.getCause()).isInstanceOf(LockStoreException.class);
         }
     }
 
-    /** A user without the right to subscribe waits all the same: the engine asks again and again. */
+    /** For a user who may not subscribe, the backend returns at once with a short pause, so that the engine polls. */
     @Test
     @RealTime
     void whoMayNotSubscribeIsToldToComeBack() throws Exception {
@@ -450,7 +462,7 @@ class WaitingTest {
             Attempt attempt = poor.acquire(ScriptsTest.claim("a"), LONG);
             assertThat(attempt.grant()).isEmpty();
             assertThat(attempt.pause()).isLessThan(Duration.ofSeconds(1));
-            // Nor may he publish; it is released all the same.
+            // The user may not publish either, but the release still works.
             assertThat(poor.release(held.claim())).isTrue();
             Claim next = ScriptsTest.claim("a");
             assertThat(poor.acquire(next, LONG).grant()).isPresent();
@@ -461,7 +473,7 @@ class WaitingTest {
         return StoredLayout.of(StoredLayout.PREFIX, name).lock();
     }
 
-    /** Who stands in line for it: {@code owner client:question:lease:since}. */
+    /** Returns the lock's queue. Each entry is {@code owner client:request:lease:since}. */
     private List<String> line(String name) {
         return String.valueOf(store.server.ask("GET", key(name)))
                 .lines()
@@ -469,7 +481,7 @@ class WaitingTest {
                 .toList();
     }
 
-    /** Changes what is stored of the lock. */
+    /** Rewrites the value of the lock key. */
     private void change(String name, UnaryOperator<String> change) {
         String value = String.valueOf(store.server.ask("GET", key(name)));
         store.server.ask("SET", key(name), change.apply(value), "KEEPTTL");
@@ -481,7 +493,7 @@ class WaitingTest {
         return ScriptsTest.commands(store.server);
     }
 
-    /** A release gives the lock to the first in line, who needs no request of his own. */
+    /** A release passes the lock to the first waiter, which needs no further request. */
     @Test
     void aReleaseGivesTheLockToTheNext() throws Exception {
         Grant held = hold("a");
@@ -505,7 +517,7 @@ class WaitingTest {
                 .isEqualTo(Map.of("evalsha", 1L, "get", 1L, "del", 1L));
     }
 
-    /** Those who wait stand behind the owner in the lock's value, and get it in this order. */
+    /** Waiters are stored after the owner in the lock's value, and get the lock in that order. */
     @Test
     void whoWaitsStandsInLine() throws Exception {
         Grant held = hold("a");
@@ -525,11 +537,11 @@ class WaitingTest {
                 await().until(() -> line("a").size() == now);
             }
             assertThat(line("a")).allMatch(each -> each.matches("test~\\S+ [0-9a-f]{8}:\\d+:30000:\\d{16}"));
-            // Renewed and handed over as if nobody waited.
+            // A renewal and a hand-over keep the queue.
             assertThat(holder.renew(List.of(held)).live()).hasSize(1);
             Grant heir = holder.adopt(held, ScriptsTest.claim("a", LONG)).orElseThrow();
             assertThat(line("a")).hasSize(3);
-            // As if all had just come.
+            // Make all queue entries recent enough for a hand-off.
             String now = now();
             change("a", value -> value.replaceAll(":\\d{16}(?=\n|$)", ":" + now));
             assertThat(holder.release(heir.claim())).isTrue();
@@ -548,7 +560,10 @@ class WaitingTest {
         return time.get(0) + String.format("%06d", Long.parseLong((String) time.get(1)));
     }
 
-    /** Who asked long ago, or by a clock that was set back since, may have been stopped: he is told, and asks. */
+    /**
+     * A waiter whose last request is old, or dated in the future, may have been paused. It gets a notification instead
+     * of the lock, and retries.
+     */
     @Test
     void whoAskedLongAgoIsGivenNothing() throws Exception {
         long now = Long.parseLong(now());
@@ -564,7 +579,10 @@ class WaitingTest {
         }
     }
 
-    /** The first in line has left without a word: nothing is given to him, and the next comes after a moment. */
+    /**
+     * The first waiter has disappeared without leaving the queue. The lock is freed, and the next waiter gets it after
+     * a short delay.
+     */
     @Test
     void whoIsGoneCostsAMoment() throws Exception {
         Grant held = hold("a");
@@ -576,7 +594,10 @@ class WaitingTest {
         assertThat(granted(wait).token()).isGreaterThan(held.token());
     }
 
-    /** Whose lease is shorter than that of the one before, and dies, does not let the others wait for the longer one. */
+    /**
+     * If the new holder has a shorter lease and then dies, the other waiters do not sleep until the previous, longer
+     * lease would have ended.
+     */
     @Test
     @Slow("wake-up latency")
     void aShorterLeaseIsToldToTheOthers() throws Exception {
@@ -600,7 +621,7 @@ class WaitingTest {
         }
     }
 
-    /** Who finds the line full comes back by himself, long before the lease would end. */
+    /** A waiter that finds the queue full polls, and gets the lock long before the lease would end. */
     @Test
     @RealTime
     void aFullLineIsNoEnd() throws Exception {
@@ -614,7 +635,7 @@ class WaitingTest {
         granted(wait);
     }
 
-    /** Patience ends at the very moment of the release: he has it, or nothing of him is left. */
+    /** The patience ends at the moment of the release. The waiter either gets the lock or leaves nothing behind. */
     @Test
     @RealTime
     void aReleaseAtTheEndOfPatienceIsNotLost() throws Exception {
@@ -642,7 +663,7 @@ class WaitingTest {
         assertThat(given).isBetween(1, 100);
     }
 
-    /** The message is lost: he learns from his next question what he has, with the same token. */
+    /** The hand-off notification is lost. The waiter's next request returns the grant, with the same token. */
     @Test
     void whoDoesNotHearThatHeWasGivenItFindsOut() throws Exception {
         Grant held = hold("a");
@@ -660,7 +681,7 @@ class WaitingTest {
         assertThat(value).isEqualTo("1:30000:" + given.token() + ":" + given.owner());
     }
 
-    /** What was said to an earlier question, or by who knows whom, gives him nothing. */
+    /** A message that is malformed, or names an earlier request or another owner, grants nothing. */
     @Test
     void anotherQuestionsAnswerIsNoGrant() throws Exception {
         Grant held = hold("a");
@@ -683,7 +704,10 @@ class WaitingTest {
         assertThat(granted(wait).token()).isGreaterThan(held.token());
     }
 
-    /** Who asked before this client was told of releases, and joined after, has heard of none in between: he asks again. */
+    /**
+     * A waiter whose request preceded the client's subscription may have missed a release. It retries, even if another
+     * waiter has subscribed meanwhile.
+     */
     @Test
     void whoJoinsASubscriptionThatCameMeanwhileAsksAgain() throws Exception {
         for (int i = 0; i < 30; i++) {
@@ -702,7 +726,7 @@ class WaitingTest {
         }
     }
 
-    /** Released by another way while he stands in line: he is given nothing, and cannot come into it again. */
+    /** Another client releases a queued owner. That owner gets no hand-off, and cannot join the queue again. */
     @Test
     void whoIsReleasedStandsNoMoreInLine() throws Exception {
         Grant held = hold("a");
@@ -719,7 +743,7 @@ class WaitingTest {
         granted(other);
     }
 
-    /** A question that would have put him in line arrives after his release. */
+    /** A request to join the queue arrives after its owner's release. */
     @Test
     @RealTime
     void aLateQuestionStandsInNoLine() throws Exception {
@@ -737,7 +761,10 @@ class WaitingTest {
         assertThat(holder.renew(List.of(held)).live()).hasSize(1);
     }
 
-    /** He was given the lock while another question of his is on its way: that takes nothing after his release. */
+    /**
+     * The waiter is given the lock while another of its requests is in flight. After the release, that request takes
+     * nothing.
+     */
     @Test
     @RealTime
     void aLateQuestionOfWhoWasGivenItTakesNothing() throws Exception {
@@ -758,12 +785,12 @@ class WaitingTest {
         assertThat(String.valueOf(store.server.ask("GET", key("a")))).endsWith(claim.owner());
         store.network.heal();
         assertThat(waiter.release(claim)).isTrue();
-        // As the question would, if it arrived now.
+        // This acquire stands for the delayed request.
         assertThatThrownBy(() -> holder.acquire(claim, Duration.ZERO)).hasMessageContaining("already released");
         assertThat(store.server.ask("GET", key("a"))).isNull();
     }
 
-    /** A server without memory for a new token lets go all the same. */
+    /** A server with no memory for a hand-off still releases the lock. */
     @Test
     void aFullServerLetsGo() throws Exception {
         Grant held = hold("a");
@@ -782,7 +809,10 @@ class WaitingTest {
         }
     }
 
-    /** An interrupt before, while and after he is given the lock: he has it, or nothing stays, even if nobody releases. */
+    /**
+     * The waiter is interrupted before, during or after the hand-off. It either returns the grant or leaves nothing
+     * behind, even without the engine's release.
+     */
     @Test
     void anInterruptOfWhoIsGivenItLeavesNothing() throws Exception {
         for (int i = 0; i < 60; i++) {
@@ -824,7 +854,7 @@ class WaitingTest {
         }
     }
 
-    /** Who releases would otherwise be the first to ask, each time that the lock is given to nobody. */
+    /** Without a head start for the others, the releasing client would win every time that the lock is freed. */
     @Test
     void whoReleasesLetsOthersFirst() throws Exception {
         usePollingWaiter();
@@ -840,7 +870,7 @@ class WaitingTest {
         Grant next = granted(wait);
         assertThat(waiter.release(next.claim())).isTrue();
         assertThat(waiter.letsOthersFirst("a")).isFalse();
-        // Once; and then all is as it was.
+        // The head start applies only to the next acquire.
         Grant again = holder.acquire(ScriptsTest.claim("a"), LONG).grant().orElseThrow();
         assertThat(holder.letsOthersFirst("a")).isFalse();
         assertThat(holder.release(again.claim())).isTrue();
@@ -868,7 +898,7 @@ class WaitingTest {
         assertThat(subscribers()).isLessThanOrEqualTo(1);
     }
 
-    // ---- Passing on -----------------------------------------------------------------------------------------------
+    // ---- Release and acquire in one round trip
 
     private Attempt passOn(RedisBackend backend, Claim from, Claim to, boolean live) {
         List<Attempt> passed = new ArrayList<>();
@@ -876,14 +906,14 @@ class WaitingTest {
         return passed.isEmpty() ? null : passed.get(0);
     }
 
-    /** Those of one client who wait get it from one another: a packet for each, and nobody subscribes to anything. */
+    /** Closes the lease and returns its token. */
     private static long tokenOf(Optional<Lease> lease) {
         try (Lease each = lease.orElseThrow()) {
             return each.token();
         }
     }
 
-    /** Four leases to a claim, if the machine is fast enough; the exact numbers are those of lock-api's TurnsTest. */
+    /** One claim serves four leases if the machine is fast enough. TurnsTest in lock-api checks the exact numbers. */
     @Test
     void threadsOfAClientTakeTurns() throws Exception {
         try (LockClient client = LockClient.connect("redis://127.0.0.1:" + store.server.port())) {
@@ -911,7 +941,7 @@ class WaitingTest {
             Lease first = client.lock("a").acquire();
             List<Future<Long>> waits = new ArrayList<>();
             for (int i = 0; i < 20; i++) {
-                // Of unequal length, so that none can have a turn with the claim of the one before.
+                // The lengths alternate, so that no lease can be a turn under the previous claim.
                 Duration lease = Duration.ofSeconds(30 + i % 2);
                 waits.add(
                         client.lock("a").withLease(lease).tryAcquireAsync(LONG).thenApply(WaitingTest::tokenOf));
@@ -925,7 +955,8 @@ class WaitingTest {
             }
             assertThat(tokens).isSorted().doesNotHaveDuplicates();
             assertThat(tries() - scripts).isEqualTo(20 + 21);
-            // 21, and some for the looks themselves and for connections that had been idle; two for each would be 41.
+            // Expect 21 reads, plus a few for INFO and for the PINGs of idle connections. Without pipelining there
+            // would be 41.
             assertThat(Long.parseLong(store.server.info("stats").get("total_reads_processed")) - packets)
                     .isLessThan(32);
             assertThat(subscribers()).isZero();
@@ -947,7 +978,7 @@ class WaitingTest {
         assertThat(holder.release(passed.claim())).isTrue();
     }
 
-    /** A release that ends nothing passes nothing on that is somebody else's. */
+    /** The lease was lost and another client holds the lock, so the pipelined acquire is refused. */
     @Test
     void nothingIsPassedOnOfWhatIsLost() throws Exception {
         Grant held = hold("a");
@@ -960,7 +991,7 @@ class WaitingTest {
         assertThat(waiter.renew(List.of(other)).live()).hasSize(1);
     }
 
-    /** An owner who was released before gets nothing, also not in this way. */
+    /** The released key also stops a pipelined acquire. */
     @Test
     void nothingIsPassedOnToTheReleased() throws Exception {
         Grant held = hold("a");
@@ -971,7 +1002,10 @@ class WaitingTest {
                 .isPresent();
     }
 
-    /** A server without the scripts has run neither: the release is sent again, and whoever waits asks himself. */
+    /**
+     * A server without cached scripts runs neither request. The release is resent, and the next waiter sends its own
+     * acquire.
+     */
     @Test
     void aServerWithoutScriptsIsNoHindrance() throws Exception {
         Grant held = hold("a");
@@ -981,7 +1015,7 @@ class WaitingTest {
                 .isPresent();
     }
 
-    /** The lock could else go round in one client for ever, while others wait for it. */
+    /** The threads of one client could otherwise pass the lock around forever while other clients wait. */
     @Test
     void othersWhoWaitComeFirst() throws Exception {
         for (String since : List.of("0", "now")) {
@@ -991,7 +1025,7 @@ class WaitingTest {
             await().until(() -> line(name).size() == 1);
             String stamp = since.equals("now") ? now() : since;
             change(name, value -> value.replaceAll("\\d+$", stamp));
-            // Nobody has been told yet that others wait.
+            // The holder does not know yet that another client is waiting.
             Attempt passed = passOn(holder, held.claim(), ScriptsTest.claim(name), true);
             if (since.equals("now")) {
                 assertThat(passed).isNull();
@@ -1003,13 +1037,15 @@ class WaitingTest {
             }
             Grant others = granted(wait);
             assertThat(others.token()).isGreaterThan(held.token());
-            // Who got it knows of nobody.
+            // The new holder knows of no other waiters, so it pipelines the acquire.
             assertThat(passOn(waiter, others.claim(), ScriptsTest.claim(name), true))
                     .isNotNull();
         }
     }
 
-    /** Whoever releases was interrupted, not whoever gets it: both are done, and the interrupt stays. */
+    /**
+     * The releasing thread is interrupted. The release and the acquire both succeed, and the interrupt flag stays set.
+     */
     @Test
     void anInterruptStopsNeither() throws Exception {
         Grant held = hold("a");
@@ -1027,7 +1063,7 @@ class WaitingTest {
                 .isPresent();
     }
 
-    /** Nothing is known of either: both are released again, and nothing stays. */
+    /** A lost response leaves both outcomes unknown. Releasing both claims leaves nothing behind. */
     @Test
     @RealTime
     void aLostAnswerIsOfBoth() throws Exception {

@@ -87,7 +87,10 @@ public final class ApplicationCluster implements Servers {
         }
     }
 
-    /** The only way, in all Jedis versions, to make the client discover a new master. */
+    /**
+     * Reads a key at a new master. A redirect is the only way, in all Jedis versions, to make the client discover that
+     * master.
+     */
     private void provokeRedirect(String key) {
         try {
             String unused = client.get(key);

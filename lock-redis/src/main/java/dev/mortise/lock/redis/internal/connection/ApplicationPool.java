@@ -47,7 +47,10 @@ public final class ApplicationPool implements Servers {
         return borrow.get();
     }
 
-    /** Gives up before the call does: an abandoned borrower would keep a thread and take the next free connection. */
+    /**
+     * Borrows with a shorter limit than the call's. An abandoned attempt would otherwise keep a thread and take the
+     * next free connection.
+     */
     static Connection borrow(Pool<Connection> pool, Duration callTimeout) {
         Duration most = callTimeout.dividedBy(4).multipliedBy(3);
         Duration own = pool.getMaxWaitDuration();
@@ -80,7 +83,7 @@ public final class ApplicationPool implements Servers {
             if (each instanceof Pool<?> pool) {
                 pool.clear();
             } else if (each instanceof Connection borrowed) {
-                // A provider that hides its pool lends a connection here.
+                // A provider that hides its pool returns a borrowed connection here, which must be given back.
                 borrowed.close();
             }
         }

@@ -26,9 +26,10 @@ public final class BackgroundTasks implements AutoCloseable {
     }
 
     /**
-     * Waits for the work until the deadline. Every failure of the work is thrown as a {@link JedisException}.
+     * Runs the work and waits for it until the deadline. Every failure of the work is thrown as a
+     * {@link JedisException}.
      *
-     * @param abandoned gets a result that the caller no longer waits for
+     * @param abandoned receives a result that the caller no longer waits for
      */
     <T> T call(Deadline wait, Supplier<T> work, Consumer<T> abandoned) throws StoreFailure, InterruptedException {
         CompletableFuture<T> result = start(work);
@@ -53,7 +54,7 @@ public final class BackgroundTasks implements AutoCloseable {
         }
     }
 
-    /** Returns false at the deadline, or after a close. */
+    /** Waits for the work to end. Returns false at the deadline, or after a close. */
     public boolean await(CompletableFuture<?> work, Deadline wait) throws InterruptedException {
         CountDownLatch done = new CountDownLatch(1);
         var unused = work.whenComplete((result, failure) -> done.countDown());

@@ -46,7 +46,7 @@ final class Borrower {
         this.watchdog = watchdog;
     }
 
-    /** Returns a link that has responded recently, to be passed to {@link #giveBack}. */
+    /** Returns a connection that has responded recently. The caller must pass it to {@link #giveBack}. */
     TimedConnection borrow(HostAndPort server, Deadline wait) throws StoreFailure, InterruptedException {
         try {
             return validated(server, wait);
@@ -103,7 +103,10 @@ final class Borrower {
         return servers.borrow(server);
     }
 
-    /** Replaces all connections to a server. What broke one broke the others, or the address has moved. */
+    /**
+     * Replaces all connections to a server. Whatever broke one has probably broken the others, or the address has
+     * moved.
+     */
     void distrust(HostAndPort server) {
         failed.put(server, System.nanoTime());
         toClear.add(server);

@@ -75,7 +75,10 @@ public final class ClientConfig implements JedisClientConfig {
         }
     }
 
-    /** For one of several seeds, some of which may hang: each gets a share of the time. */
+    /**
+     * Returns the configuration for one of {@code count} seeds. Each gets a share of the timeout, because some may
+     * hang.
+     */
     ClientConfig forSeeds(int count) {
         return new ClientConfig(user, password, 0, tls, timeout.dividedBy(Math.min(4, count + 1)), defaultHost);
     }

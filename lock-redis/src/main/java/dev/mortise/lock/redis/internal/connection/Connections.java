@@ -64,7 +64,7 @@ public final class Connections implements AutoCloseable {
     /** The delay between retries, and the least time between two topology refreshes. */
     private static final long PAUSE = TimeUnit.MILLISECONDS.toNanos(50);
 
-    /** How often a call reconnects to a single address that has stopped leading to a master. */
+    /** How many times a call reconnects to a single address that no longer leads to a master. */
     private static final int RECONNECTS = 2;
 
     private final Servers servers;
@@ -116,7 +116,10 @@ public final class Connections implements AutoCloseable {
         return servers.master(slot);
     }
 
-    /** One slot per master, by a fresh topology: a request without a key is never redirected. */
+    /**
+     * Refreshes the topology and returns one slot per master. The refresh is needed because a request without a key is
+     * never redirected.
+     */
     public List<Integer> slotOfEachMaster(Deadline wait) throws InterruptedException {
         if (!servers.isCluster()) {
             return List.of(0);
@@ -129,11 +132,11 @@ public final class Connections implements AutoCloseable {
                 slots.putIfAbsent(master, slot);
             }
         }
-        // Without any master, a call for slot 0 reports that.
+        // If no master is known, the call for slot 0 reports the failure.
         return slots.isEmpty() ? List.of(0) : List.copyOf(slots.values());
     }
 
-    /** A call within the call timeout that continues through interrupts. */
+    /** Runs an exchange within the call timeout, and continues through interrupts. */
     public <T> T callUninterruptibly(String store, String tried, int slot, Exchange<T> exchange) {
         try (Deadline wait = Deadline.uninterruptible(callTimeout)) {
             return call(Lane.OTHERS, slot, null, wait, exchange);
@@ -205,7 +208,10 @@ public final class Connections implements AutoCloseable {
         }
     }
 
-    /** A {@link JedisException} from here means that the request had no effect, unless it is an error reply. */
+    /**
+     * Tries the exchange once. A {@link JedisException} from this method means that the request had no effect, unless
+     * it is an error reply.
+     */
     private <T> T attempt(Lane lane, HostAndPort server, boolean asking, Deadline wait, Exchange<T> exchange)
             throws StoreFailure, InterruptedException {
         Semaphore permits = lanes.computeIfAbsent(new LaneOf(server, lane), key -> new Semaphore(CALLS_PER_LANE));

@@ -13,8 +13,8 @@ import redis.clients.jedis.exceptions.JedisException;
 public final class Failures {
 
     /**
-     * Errors that say that nothing was done. Servers before 7.0 put the errors of commands in scripts behind other words
-     * and a minus.
+     * Matches the error codes which mean that nothing was done. Before Redis 7.0, the code of an error inside a script
+     * follows other text and a hyphen.
      */
     private static final Pattern REFUSED = Pattern.compile("(?:^|-)(READONLY|LOADING|CLUSTERDOWN|MASTERDOWN|TRYAGAIN"
             + "|NOREPLICAS|OOM|MISCONF|BUSY|NOAUTH|NOPERM|WRONGPASS|MOVED|ASK|CROSSSLOT|NOSCRIPT|WRONGTYPE)\\b");
@@ -32,7 +32,7 @@ public final class Failures {
             "ASK",
             "NOSCRIPT");
 
-    /** The server has lost its role as master, so that the address may by now lead to another one. */
+    /** The error codes of a server that is no longer the master. Its address may already lead to another server. */
     private static final Set<String> DEMOTED = Set.of("READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS");
 
     private Failures() {}
@@ -56,13 +56,13 @@ public final class Failures {
         return message.startsWith("ERR max number of clients") || message.startsWith("DENIED");
     }
 
-    /** A call in a Cluster ran out of time while it followed redirects. */
+    /** Returns the failure of a Cluster call that ran out of time while following redirects. */
     static StoreFailure stillRedirected(JedisDataException error) {
         return StoreFailure.unavailable(
                 "no time is left to follow " + error.getMessage(), "retry when the slot has moved", false, error);
     }
 
-    /** A failure to get a connection. */
+    /** Maps a failure to get a connection. */
     static StoreFailure beforeSending(JedisException error, String server) {
         return error instanceof JedisDataException reply ? answered(reply) : disconnected(error, false, server);
     }
@@ -82,21 +82,21 @@ public final class Failures {
                 last.getCause());
     }
 
-    /** The code of an error that did nothing, or an empty text. */
+    /** Returns the error's code if it means that nothing was done, and otherwise an empty string. */
     public static String code(JedisDataException error) {
         String message = String.valueOf(error.getMessage());
         Matcher matcher = REFUSED.matcher(message);
         if (matcher.find()) {
             return matcher.group(1);
         }
-        // Redis says so to connections without a password in words of its own, and 7.0 to scripts.
+        // Two errors have no code: AUTH at a server without a password, and an ACL denial inside a script in Redis 7.0.
         String lower = message.toLowerCase(Locale.ROOT);
         return lower.contains("without any password configured")
                 ? "WRONGPASS"
                 : lower.contains("user executing the script can't") ? "NOPERM" : "";
     }
 
-    /** The server answered with an error. */
+    /** Maps an error reply. */
     public static StoreFailure answered(JedisDataException error) {
         String what = String.valueOf(error.getMessage());
         if (what.startsWith("DENIED")) {
@@ -135,7 +135,7 @@ public final class Failures {
                 : new StoreFailure(what, advice, code.isEmpty(), error);
     }
 
-    /** The connection failed, or there was none. */
+    /** Maps a connection that broke or could not be opened. */
     static StoreFailure disconnected(JedisException error, boolean effect, String server) {
         Throwable root = error;
         for (int i = 0; i < 10; i++) {

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 public final class JedisVersion {
     private JedisVersion() {}
 
-    /** Accepts a repackaged Jedis that has lost its version. */
+    /** Throws if the version of Jedis is unsupported. Accepts a repackaged Jedis that does not state its version. */
     public static void require(String store) {
         String version = version();
         if (version != null && !version.matches("[678]\\..*")) {

@@ -14,8 +14,9 @@ import redis.clients.jedis.Protocol;
 import redis.clients.jedis.providers.ClusterConnectionProvider;
 
 /**
- * The Cluster behind {@code redis+cluster://}. It hands Jedis a server that responds, because Jedis would spend a whole
- * timeout on each seed that hangs. From the first slot map that Jedis would reject, it routes by a {@link SlotMap}.
+ * The Cluster behind {@code redis+cluster://}. It gives Jedis a seed that responds, because Jedis would spend a whole
+ * timeout on each seed that hangs. After the first slot map that Jedis would reject, it routes by its own
+ * {@link SlotMap}.
  */
 public final class OwnCluster implements Servers {
     private final Seeds seeds;
@@ -71,7 +72,7 @@ public final class OwnCluster implements Servers {
         }
     }
 
-    /** Includes the replicas, which matter when all masters have failed. */
+    /** Returns the known nodes. They include the replicas, which matter when all masters have failed. */
     private Collection<HostAndPort> members() {
         SlotMap map = fallback;
         ClusterServers known = jedis;

@@ -15,7 +15,10 @@ import java.util.regex.Pattern;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Protocol;
 
-/** The steps that the server takes in one go: Lua, in the {@code .lua} files beside this class, which say what they do. */
+/**
+ * The Lua scripts, each of which the server runs atomically. Each {@code .lua} resource documents its arguments and
+ * results.
+ */
 public enum Script {
     ACQUIRE,
     RENEW,
@@ -43,7 +46,10 @@ public enum Script {
         }
     }
 
-    /** Which command an error is about that names a script and a line of it, for people: {@code " (get)"}; or nothing. */
+    /**
+     * Returns the command on the script line that an error names, formatted for a message as in {@code " (get)"}.
+     * Returns an empty string if there is none.
+     */
     static String commandOf(String error) {
         Matcher line = LINE.matcher(error);
         for (Script each : values()) {
@@ -59,12 +65,12 @@ public enum Script {
         return "";
     }
 
-    /** A run of it by its digest, which is short, and which a server that does not have it answers with NOSCRIPT. */
+    /** Builds the {@code EVALSHA} request. A server that has not cached the script responds with NOSCRIPT. */
     public CommandArguments run(List<String> keys, List<String> arguments) {
         return request(Protocol.Command.EVALSHA, digest, keys, arguments);
     }
 
-    /** The same with its text, after which the server has it. */
+    /** Builds the {@code EVAL} request, which also makes the server cache the script. */
     public CommandArguments runByText(List<String> keys, List<String> arguments) {
         return request(Protocol.Command.EVAL, text, keys, arguments);
     }

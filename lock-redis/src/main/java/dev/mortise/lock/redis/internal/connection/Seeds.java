@@ -12,8 +12,8 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.exceptions.JedisException;
 
 /**
- * Picks a sentinel or Cluster node that responds. If none does, the error has each server's reason, where Jedis
- * reports even a wrong password as "all sentinels down". For one thread at a time.
+ * Picks a sentinel or Cluster node that responds. If none does, the error lists each server's reason, whereas Jedis
+ * reports even a wrong password as "all sentinels down". Not thread-safe.
  */
 final class Seeds {
     private final List<HostAndPort> configured;
@@ -32,7 +32,7 @@ final class Seeds {
                 configured, "no server returned the cluster topology", "check that the servers run and can be reached");
     }
 
-    /** The configured servers, after the one that responded last. */
+    /** Returns the server that responded last, followed by the configured ones. */
     Set<HostAndPort> inOrder() {
         Set<HostAndPort> order = new LinkedHashSet<>();
         if (lastGood != null) {

@@ -15,8 +15,8 @@ import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.providers.SentineledConnectionProvider;
 
 /**
- * The master behind {@code redis+sentinel://}. Jedis follows {@code +switch-master}. It cannot be told to ask again
- * after a missed message, so a provider that points to the wrong server is replaced.
+ * The master behind {@code redis+sentinel://}. Jedis follows {@code +switch-master} messages, but cannot be made to
+ * query the sentinels again after it has missed one. A provider that points to the wrong server is therefore replaced.
  */
 public final class SentinelServers implements Servers {
     private final String name;
@@ -92,7 +92,7 @@ public final class SentinelServers implements Servers {
                 null);
     }
 
-    /** A sentinel that lags behind a failover names the former master. */
+    /** Checks the server's role, because a sentinel that lags behind a failover names the former master. */
     private HostAndPort requireMaster(HostAndPort named) {
         try {
             Object reply = masterConfig.forSeeds(sentinels.inOrder().size()).ask(named, Protocol.Command.ROLE);
@@ -132,7 +132,10 @@ public final class SentinelServers implements Servers {
         }
     }
 
-    /** A Jedis listener misses a close that comes before it has subscribed, and would then run forever. */
+    /**
+     * A provider that repeats its close until the listeners have ended. A Jedis listener misses a close that comes
+     * before it has subscribed, and would then run forever.
+     */
     private static final class Provider extends SentineledConnectionProvider {
         Provider(String name, ClientConfig masterConfig, Set<HostAndPort> sentinels, ClientConfig sentinelConfig) {
             super(name, masterConfig, ClientConfig.pool(), sentinels, sentinelConfig);

@@ -47,7 +47,7 @@ public final class SlotMap {
         return Set.copyOf(masters);
     }
 
-    /** Masters and replicas. */
+    /** Returns all masters and replicas. */
     Set<HostAndPort> members() {
         return Set.copyOf(members);
     }

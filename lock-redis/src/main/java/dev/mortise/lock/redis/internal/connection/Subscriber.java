@@ -26,7 +26,7 @@ import redis.clients.jedis.exceptions.JedisException;
 public final class Subscriber {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
-    /** How long a connection with waiters may be silent before it is checked. */
+    /** How long a connection with waiters may receive nothing before it is checked, in nanoseconds. */
     private static final long SILENCE = TimeUnit.SECONDS.toNanos(10);
 
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(40);
@@ -36,13 +36,13 @@ public final class Subscriber {
     private final Waiters waiters;
     private final long callTimeout;
 
-    /** Sends requests in the order in which they were decided. Taken before the mutex. */
+    /** Keeps the requests in the order in which they were decided. This lock is taken before the mutex. */
     private final ReentrantLock sending = new ReentrantLock();
 
     /** The mutex of the waiters. It also guards {@link #running}, {@link #session} and the session's counters. */
     private final ReentrantLock mutex;
 
-    /** Whether a thread keeps a connection, or is trying to. */
+    /** Whether the reader thread is running. It has a connection or is opening one. */
     private boolean running;
 
     private @Nullable Session session;
@@ -89,7 +89,10 @@ public final class Subscriber {
             this.connection = connection;
         }
 
-        /** Requires the mutex. The connection is killed unless the responses arrive within the call timeout. */
+        /**
+         * Adds to the expected responses. The connection is killed unless they arrive within the call timeout. Requires
+         * the mutex.
+         */
         private void expect(int responses) {
             if (unanswered == 0 && responses > 0) {
                 connection.arm(System.nanoTime() + callTimeout);
@@ -97,7 +100,7 @@ public final class Subscriber {
             unanswered += responses;
         }
 
-        /** Under the mutex. */
+        /** Counts one response. Requires the mutex. */
         private void answered() {
             heard = System.nanoTime();
             if (unanswered > 0 && --unanswered == 0) {
@@ -107,7 +110,7 @@ public final class Subscriber {
 
         @Override
         public void onSubscribe(String channel, int count) {
-            // Jedis reconnects if the link was killed before the first SUBSCRIBE.
+            // Jedis reconnects if the connection was killed before the first SUBSCRIBE.
             connection.requireOpen();
             boolean first = !open;
             open = true;
@@ -121,7 +124,7 @@ public final class Subscriber {
                 mutex.unlock();
             }
             if (first) {
-                // Who came meanwhile could not send.
+                // Waiters that joined while the session was opening could not subscribe.
                 send();
             }
         }
@@ -173,7 +176,10 @@ public final class Subscriber {
                 .start();
     }
 
-    /** By an error: the next waiter tries anew, and those that there are come back. */
+    /**
+     * Cleans up after an error has ended the reader thread. The current waiters retry, and the next subscription starts
+     * a new thread.
+     */
     private void stopped() {
         mutex.lock();
         try {
@@ -184,7 +190,7 @@ public final class Subscriber {
         }
     }
 
-    /** Keeps a connection as long as there are topics. */
+    /** Listens, and reconnects with a backoff, for as long as there are waiters. */
     private void run() {
         Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
         while (true) {
@@ -219,7 +225,10 @@ public final class Subscriber {
         }
     }
 
-    /** Returns when nobody is left who wants hints; true if there was a connection. */
+    /**
+     * Reads notifications on one connection until it breaks or has no subscriptions left. Throws if it could not
+     * subscribe.
+     */
     private boolean listen() throws StoreFailure, InterruptedException {
         Session made = null;
         boolean worked = false;
@@ -269,7 +278,7 @@ public final class Subscriber {
         }
     }
 
-    /** Subscribes what is not, and unsubscribes what nobody wanted for some time. */
+    /** Subscribes to new channels, and unsubscribes from those that have had no waiter for a few seconds. */
     private void send() {
         sending.lock();
         try {
@@ -295,7 +304,7 @@ public final class Subscriber {
                 current.connection.write(() -> current.unsubscribe(removed.toArray(String[]::new)));
             }
         } catch (JedisException e) {
-            // Its reader notices as well, and wakes all.
+            // The reader thread also notices the failure, and wakes all waiters.
             LOG.log(Level.DEBUG, "subscribe", e);
         } finally {
             sending.unlock();

@@ -20,8 +20,8 @@ import redis.clients.jedis.exceptions.JedisException;
 import redis.clients.jedis.exceptions.JedisNoScriptException;
 
 /**
- * One loan of a Jedis connection, with a deadline for each exchange that the {@link Watchdog} enforces. For one thread at
- * a time, except that any thread may kill it.
+ * A borrowed Jedis connection, with a deadline for each exchange that the {@link Watchdog} enforces. One thread at a
+ * time uses it, but any thread may kill it.
  */
 public final class TimedConnection {
     private static final Logger LOG = System.getLogger(TimedConnection.class.getName());
@@ -38,7 +38,10 @@ public final class TimedConnection {
     private final Watchdog watchdog;
     private final int ownTimeout;
 
-    /** The deadline by {@link System#nanoTime}, made odd; or one of the even states above. */
+    /**
+     * Holds the deadline as a {@link System#nanoTime} value with the lowest bit set, or one of the even values
+     * {@link #NONE}, {@link #KILLED} and {@link #RETURNED}.
+     */
     private final AtomicLong deadline = new AtomicLong(NONE);
 
     /**
@@ -62,7 +65,10 @@ public final class TimedConnection {
         return jedis;
     }
 
-    /** The link is killed if it is still armed at {@code end}. Does nothing to a link that is already dead. */
+    /**
+     * Makes the watchdog kill the connection at {@code end}, unless it is disarmed first. Does nothing if the
+     * connection is already armed, killed or returned.
+     */
     void arm(long end) {
         if (deadline.compareAndSet(NONE, end | 1)) {
             watchdog.wake();
@@ -77,7 +83,7 @@ public final class TimedConnection {
         return (deadline.get() & 1) == 1;
     }
 
-    /** Throws if the link was killed or given back. */
+    /** Throws if the connection was killed or returned to its pool. */
     void requireOpen() {
         long state = deadline.get();
         if (state == KILLED || state == RETURNED) {
@@ -105,7 +111,7 @@ public final class TimedConnection {
      * only send what fits into the socket's buffer.
      *
      * @return one reply per request; an error reply is a {@link JedisDataException} in the list
-     * @throws JedisConnectionException if not all replies came; the link is then unusable
+     * @throws JedisConnectionException if not all replies arrived; the connection is then unusable
      */
     public List<Object> exchange(Deadline wait, List<CommandArguments> requests) {
         long left = wait.left();
@@ -144,7 +150,7 @@ public final class TimedConnection {
         return answers;
     }
 
-    /** The same for one request; an error that the server answered is thrown. */
+    /** Sends one request and returns its reply. An error reply is thrown. */
     public Object exchange(Deadline wait, CommandArguments request) {
         Object answer = exchange(wait, List.of(request)).get(0);
         if (answer instanceof JedisDataException e) {
@@ -153,7 +159,7 @@ public final class TimedConnection {
         return answer;
     }
 
-    /** By its digest, and by its text where the server does not have it. An error that it answers is thrown. */
+    /** Runs a script by its digest, or by its text if the server has not cached it. An error reply is thrown. */
     public Object run(Deadline wait, Script script, List<String> keys, List<String> arguments) {
         try {
             return exchange(wait, script.run(keys, arguments));
@@ -162,7 +168,10 @@ public final class TimedConnection {
         }
     }
 
-    /** Throws unless the server keeps this connection. An error reply counts: the user may lack the right to ping. */
+    /**
+     * Throws unless the connection works. Most error replies prove that it does, and the user may lack permission for
+     * {@code PING}.
+     */
     void ping(Deadline wait) {
         Object reply = exchange(wait, List.of(new CommandArguments(Protocol.Command.PING)))
                 .get(0);
@@ -180,7 +189,7 @@ public final class TimedConnection {
         }
     }
 
-    /** Closes the socket under its reader, who gets an exception. Does not block. */
+    /** Closes the socket, so that a thread that reads from it gets an exception. Does not block. */
     void kill() {
         long before = deadline.getAndUpdate(state -> state == RETURNED ? RETURNED : KILLED);
         if (before != KILLED && before != RETURNED) {
@@ -196,7 +205,7 @@ public final class TimedConnection {
             return;
         }
         deadline.set(KILLED);
-        // The pool may open a replacement on this occasion.
+        // Returning a broken connection can block, because the pool may open a replacement.
         Threads.start("mortise-redis-close", () -> {
             disconnect();
             returnToPool();

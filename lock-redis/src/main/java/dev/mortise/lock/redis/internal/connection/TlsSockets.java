@@ -10,8 +10,8 @@ import javax.net.ssl.SSLSocket;
 import javax.net.ssl.SSLSocketFactory;
 
 /**
- * Layers TLS over the sockets of Jedis. It verifies the host name, which Jedis 6 does not, and completes the handshake
- * at once, so that its failure can be told from that of a request.
+ * Layers TLS over the sockets of Jedis. It verifies the host name, which Jedis 6 does not. It also completes the
+ * handshake at once, so that a failed handshake can be distinguished from a failed request.
  */
 public final class TlsSockets extends SSLSocketFactory {
     private final SSLSocketFactory factory;

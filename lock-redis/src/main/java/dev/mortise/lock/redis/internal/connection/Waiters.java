@@ -64,7 +64,7 @@ public final class Waiters {
     private long failedConnections;
     private boolean closed;
 
-    /** In nanoseconds. Tests lengthen it, so that a poll cannot hide a lost notification. */
+    /** The poll interval in nanoseconds. Tests lengthen it, so that a poll cannot hide a lost notification. */
     public volatile long pollInterval = POLL;
 
     public Waiters(String prefix) {
@@ -114,13 +114,13 @@ public final class Waiters {
         private final Topic topic;
         private final String owner;
 
-        /** The number of its last acquire request. */
+        /** The number of the waiter's last acquire request. */
         private long request;
 
-        /** The token of a grant that a release has made since that request; 0 for none. */
+        /** The token of a grant that a release has made since the waiter's last request; 0 for none. */
         private long token;
 
-        /** Whether it should retry at {@link #retryAt}, a reading of {@link System#nanoTime}. */
+        /** Whether the waiter should retry at {@link #retryAt}, a reading of {@link System#nanoTime}. */
         private boolean woken;
 
         private long retryAt;
@@ -290,7 +290,10 @@ public final class Waiters {
         return topics.values().stream().anyMatch(topic -> topic.isIdle(now));
     }
 
-    /** Returns the channels that the caller must unsubscribe from. {@link #ownChannel} goes with the last of them. */
+    /**
+     * Returns the channels that the caller must unsubscribe from. They include {@link #ownChannel} if no other channel
+     * remains.
+     */
     List<String> takeIdleChannels(long now) {
         List<String> channels = new ArrayList<>();
         topics.values().removeIf(topic -> topic.isIdle(now) && channels.add(topic.channel));

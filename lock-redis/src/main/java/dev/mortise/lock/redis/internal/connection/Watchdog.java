@@ -23,6 +23,8 @@ final class Watchdog implements AutoCloseable {
     }
 
     /**
+     * Starts the thread.
+     *
      * @param chore runs at least once a second, and must not block
      */
     void start(Runnable chore) {
@@ -41,7 +43,7 @@ final class Watchdog implements AutoCloseable {
         connections.remove(connection);
     }
 
-    /** A link has a new deadline. */
+    /** Wakes the thread because a connection has a new deadline. */
     void wake() {
         if (!watching) {
             watching = true;
