@@ -72,23 +72,24 @@ final class Acquisition {
         Waiters.Waiter waiter = patience.isZero() || patience.isNegative()
                 ? null
                 : waiters.joinIfSubscribed(keys.channel(), claim.owner());
-        boolean inLine = false;
+        boolean queued = false;
         try {
             contention.letOthersFirst(keys, end);
             while (true) {
                 String queueEntry = waiter == null || end.isOver() ? null : waiters.beginRequest(waiter);
-                boolean stood = inLine;
-                inLine |= queueEntry != null;
+                boolean wasQueued = queued;
+                queued |= queueEntry != null;
                 // A waiter without a subscription or without time leaves the queue with this request.
-                Reply reply = tryOnce(claim, keys, lease, queueEntry == null && stood ? "" : queueEntry, stood, end);
+                Reply reply =
+                        tryOnce(claim, keys, lease, queueEntry == null && wasQueued ? "" : queueEntry, wasQueued, end);
                 Grant grant = reply.grant();
                 if (grant != null) {
                     return Attempt.granted(grant);
                 }
-                inLine = queueEntry != null;
+                queued = queueEntry != null;
                 Duration rest = Duration.ofMillis(Math.abs(reply.rest()));
                 if (end.isOver()) {
-                    if (inLine) {
+                    if (queued) {
                         continue;
                     }
                     return Attempt.held(PAUSE, rest);
@@ -100,9 +101,9 @@ final class Acquisition {
                 if (queueEntry == null || !waiters.isSubscribed(keys.channel())) {
                     if (!subscriber.subscribe(
                             waiter, end.part(settings.context().callTimeout()))) {
-                        requireOpen(keys, claim, inLine);
+                        requireOpen(keys, claim, queued);
                         // Without notifications, polling by the engine is faster than sleeping for the whole lease.
-                        if (!inLine) {
+                        if (!queued) {
                             return Attempt.held(PAUSE, rest);
                         }
                         end = Deadline.after(0);
@@ -115,14 +116,14 @@ final class Acquisition {
                 if (Thread.interrupted()) {
                     throw new InterruptedException();
                 }
-                requireOpen(keys, claim, inLine);
+                requireOpen(keys, claim, queued);
                 if (token > 0) {
                     // A release passed the lock to the last request, so the lease began after that was sent.
                     return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, reply.sent()));
                 }
             }
         } catch (InterruptedException e) {
-            boolean unused = !inLine || release.tryRelease(claim);
+            boolean unused = !queued || release.tryRelease(claim);
             throw e;
         } finally {
             if (waiter != null) {
@@ -131,9 +132,9 @@ final class Acquisition {
         }
     }
 
-    private void requireOpen(StoredLayout keys, Claim claim, boolean inLine) {
+    private void requireOpen(StoredLayout keys, Claim claim, boolean queued) {
         if (waiters.isClosed()) {
-            boolean left = !inLine || release.tryRelease(claim);
+            boolean left = !queued || release.tryRelease(claim);
             throw LockStoreException.permanentFailure(
                     settings.store(),
                     "acquire " + keys + ": this store client was closed",
@@ -146,11 +147,11 @@ final class Acquisition {
     /**
      * Sends one acquire request.
      *
-     * @param wants the waiter's id in the queue; empty to leave the queue; null to stay out of it
-     * @param inLine whether the waiter is already queued
+     * @param queueEntry the waiter's id in the queue; empty to leave the queue; null to stay out of it
+     * @param queued whether the waiter is already queued
      */
     private Reply tryOnce(
-            Claim claim, StoredLayout keys, long lease, @Nullable String wants, boolean inLine, Deadline end)
+            Claim claim, StoredLayout keys, long lease, @Nullable String queueEntry, boolean queued, Deadline end)
             throws InterruptedException {
         String tried = "acquire " + keys;
         long callTimeout = settings.context().callTimeout().toNanos();
@@ -163,18 +164,18 @@ final class Acquisition {
                     end.plus(callTimeout).part(callTimeout),
                     (connection, wait) -> {
                         long since = settings.context().nanoTime();
-                        Object answer = connection.run(
+                        Object response = connection.run(
                                 wait,
                                 Script.ACQUIRE,
                                 acquireKeys(keys, claim.owner()),
-                                acquireWords(claim.owner(), lease, wants));
-                        if (answer instanceof Long rest) {
+                                acquireArguments(claim.owner(), lease, queueEntry));
+                        if (response instanceof Long rest) {
                             if (Thread.interrupted()) {
                                 throw new InterruptedException();
                             }
                             return new Reply(null, rest, since);
                         }
-                        Grant grant = claim.granted(Duration.ofMillis(lease), Replies.token(answer, tried), since);
+                        Grant grant = claim.granted(Duration.ofMillis(lease), Replies.token(response, tried), since);
                         if (Thread.interrupted()) {
                             release.giveBack(connection, wait, keys, claim);
                             throw new InterruptedException();
@@ -183,8 +184,8 @@ final class Acquisition {
                         return new Reply(grant, 0, since);
                     });
         } catch (StoreFailure e) {
-            if (inLine && e.mayHaveTakenEffect()) {
-                release.noteUnanswered(claim.owner());
+            if (queued && e.mayHaveTakenEffect()) {
+                release.recordLostResponse(claim.owner());
             }
             if (Thread.interrupted()) {
                 // An interrupt closes a virtual thread's socket. The engine releases the claim.
@@ -192,7 +193,7 @@ final class Acquisition {
                 interrupted.initCause(e);
                 throw interrupted;
             }
-            throw e.orEffect(inLine).toException(settings.store(), tried);
+            throw e.orEffect(queued).toException(settings.store(), tried);
         }
     }
 
@@ -223,7 +224,7 @@ final class Acquisition {
                                             release.request(keys, claim.owner()),
                                             Script.ACQUIRE.run(
                                                     acquireKeys(keys, next.owner()),
-                                                    acquireWords(next.owner(), lease, null))));
+                                                    acquireArguments(next.owner(), lease, null))));
                             // Handle the acquire first, so that a failed release cannot hide a grant.
                             if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
                                 // Other clients wait, so the local waiter must join their queue itself.
@@ -235,17 +236,17 @@ final class Acquisition {
                                 passed.accept(Attempt.granted(next.granted(
                                         Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
                             } else if (both.get(1) instanceof JedisDataException e
-                                    && Failures.answered(e).mayHaveTakenEffect()) {
+                                    && Failures.errorReply(e).mayHaveTakenEffect()) {
                                 Object unused = release.send(connection, wait, keys, next.owner());
                             } // Otherwise nothing was granted, and the waiter sends its own request.
-                            Object answer = both.get(0);
-                            if (answer instanceof JedisNoScriptException) {
+                            Object response = both.get(0);
+                            if (response instanceof JedisNoScriptException) {
                                 return release.send(connection, wait, keys, claim.owner());
                             }
-                            if (answer instanceof JedisDataException e) {
+                            if (response instanceof JedisDataException e) {
                                 throw e;
                             }
-                            return answer;
+                            return response;
                         }));
     }
 
@@ -258,7 +259,7 @@ final class Acquisition {
         String tried = "adopt " + keys;
         return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (connection, wait) -> {
             long since = settings.context().nanoTime();
-            Object answer = connection.run(
+            Object response = connection.run(
                     wait,
                     Script.ADOPT,
                     List.of(keys.lock(), keys.fence(), keys.released(heir.owner())),
@@ -268,12 +269,12 @@ final class Acquisition {
                             heir.owner(),
                             String.valueOf(lease),
                             keys.channel()));
-            if (answer instanceof List<?> list
+            if (response instanceof List<?> list
                     && list.size() == 1
                     && Replies.text(list.get(0)).equals("none")) {
                 return Optional.<Grant>empty();
             }
-            Grant grant = heir.granted(Duration.ofMillis(lease), Replies.token(answer, tried), since);
+            Grant grant = heir.granted(Duration.ofMillis(lease), Replies.token(response, tried), since);
             replication.require(connection, wait, keys, heir, "the hand-over");
             return Optional.of(grant);
         });
@@ -286,21 +287,21 @@ final class Acquisition {
     /**
      * Returns the arguments of {@code acquire.lua}.
      *
-     * @param wants the queue entry, as for {@link #tryOnce}
+     * @param queueEntry the queue entry, as for {@link #tryOnce}
      */
-    private List<String> acquireWords(String owner, long lease, @Nullable String wants) {
-        List<String> words = new ArrayList<>(5);
-        words.add(owner);
-        words.add(String.valueOf(lease));
-        words.add(String.valueOf(lease + 1));
-        if (wants != null) {
-            words.add(wants);
+    private List<String> acquireArguments(String owner, long lease, @Nullable String queueEntry) {
+        List<String> arguments = new ArrayList<>(5);
+        arguments.add(owner);
+        arguments.add(String.valueOf(lease));
+        arguments.add(String.valueOf(lease + 1));
+        if (queueEntry != null) {
+            arguments.add(queueEntry);
             if (settings.replicas() == 0 && !settings.slotted()) {
                 // Allows a hand-off. A release can neither wait for replicas nor count the subscribers on other Cluster
                 // nodes.
-                words.add("given");
+                arguments.add("given");
             }
         }
-        return words;
+        return arguments;
     }
 }

@@ -12,13 +12,13 @@ final class Contention {
     private static final long HEAD_START = TimeUnit.MILLISECONDS.toNanos(1);
 
     /** How long a release's report of other waiters stays valid. */
-    private static final long LATELY = TimeUnit.SECONDS.toNanos(3);
+    private static final long REPORT_LIFETIME = TimeUnit.SECONDS.toNanos(3);
 
     /** The end of the head start, by channel. */
-    private final Map<String, Long> othersFirst = new ConcurrentHashMap<>();
+    private final Map<String, Long> headStartUntil = new ConcurrentHashMap<>();
 
     /** When the last report of other waiters expires, by channel. */
-    private final Map<String, Long> othersLately = new ConcurrentHashMap<>();
+    private final Map<String, Long> othersWaitUntil = new ConcurrentHashMap<>();
 
     private final Waiters waiters;
 
@@ -31,39 +31,39 @@ final class Contention {
      * always win.
      */
     void letOthersFirst(StoredLayout keys, Deadline patience) throws InterruptedException {
-        Long until = othersFirst.isEmpty() ? null : othersFirst.remove(keys.channel());
+        Long until = headStartUntil.isEmpty() ? null : headStartUntil.remove(keys.channel());
         if (until != null) {
             patience.pause(until - System.nanoTime());
         }
     }
 
     /** Records whether other clients are waiting, according to the result of {@code release.lua}. */
-    void noteWhoWaits(StoredLayout keys, long ended) {
+    void recordReleaseResult(StoredLayout keys, long ended) {
         boolean others = ended < 0 || (ended > 1 && ended - 1 > (waiters.isSubscribed(keys.channel()) ? 1 : 0));
         if (others) {
             long now = System.nanoTime();
             if (ended > 0) {
-                if (othersFirst.size() > 64) {
-                    othersFirst.values().removeIf(until -> until - now < 0);
+                if (headStartUntil.size() > 64) {
+                    headStartUntil.values().removeIf(until -> until - now < 0);
                 }
-                othersFirst.put(keys.channel(), now + HEAD_START);
+                headStartUntil.put(keys.channel(), now + HEAD_START);
             }
-            if (othersLately.size() > 64) {
-                othersLately.values().removeIf(until -> until - now < 0);
+            if (othersWaitUntil.size() > 64) {
+                othersWaitUntil.values().removeIf(until -> until - now < 0);
             }
-            othersLately.put(keys.channel(), now + LATELY);
-        } else if (!othersLately.isEmpty()) {
-            othersLately.remove(keys.channel());
+            othersWaitUntil.put(keys.channel(), now + REPORT_LIFETIME);
+        } else if (!othersWaitUntil.isEmpty()) {
+            othersWaitUntil.remove(keys.channel());
         }
     }
 
     /** Whether a recent release reported waiters in other clients. */
     boolean othersWait(StoredLayout keys) {
-        Long until = othersLately.isEmpty() ? null : othersLately.get(keys.channel());
+        Long until = othersWaitUntil.isEmpty() ? null : othersWaitUntil.get(keys.channel());
         return until != null && until - System.nanoTime() > 0;
     }
 
     boolean letsOthersFirst(StoredLayout keys) {
-        return othersFirst.containsKey(keys.channel());
+        return headStartUntil.containsKey(keys.channel());
     }
 }

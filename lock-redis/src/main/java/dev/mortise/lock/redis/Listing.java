@@ -18,7 +18,7 @@ import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.Protocol;
 
-/** Reads the holder of one lock, or of all that a {@code SCAN} of each master finds. */
+/** Reads the holder of one lock, or of all locks that a {@code SCAN} of each master finds. */
 final class Listing {
     private static final String START = "0";
     private static final int KEYS_PER_SCAN = 1000;

@@ -46,23 +46,22 @@ final class Probe {
     }
 
     /** Checks every server that can be reached; at least one must be. */
-    void lookAtAll(Connections servers, Duration callTimeout, Deadline limit)
-            throws StoreFailure, InterruptedException {
+    void checkAll(Connections servers, Duration callTimeout, Deadline limit) throws StoreFailure, InterruptedException {
         Collection<HostAndPort> all = servers.discover(limit.part(callTimeout));
         Deadline wait = limit.part(callTimeout);
         // Each server gets only a share of the time, so that one that hangs cannot use it all.
         Duration share = all.size() == 1 ? callTimeout : callTimeout.dividedBy(Math.min(4, all.size() + 1));
-        int looked = 0;
-        StoreFailure silent = null;
+        int checked = 0;
+        StoreFailure unreachable = null;
         for (HostAndPort each : all) {
             try {
-                look(servers, each, wait.part(share));
-                looked++;
+                check(servers, each, wait.part(share));
+                checked++;
             } catch (StoreFailure e) {
                 if (!e.isTransient()) {
                     throw e;
                 }
-                silent = e;
+                unreachable = e;
                 if (all.size() > 1) {
                     LOG.log(
                             Level.WARNING,
@@ -71,15 +70,15 @@ final class Probe {
                 }
             }
         }
-        if (looked == 0 && silent != null) {
-            throw silent;
+        if (checked == 0 && unreachable != null) {
+            throw unreachable;
         }
     }
 
-    private void look(Connections servers, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
+    private void check(Connections servers, HostAndPort at, Deadline wait) throws StoreFailure, InterruptedException {
         TimedConnection connection = servers.borrow(at, wait);
         try {
-            look(connection, wait);
+            check(connection, wait);
         } finally {
             servers.giveBack(connection);
         }
@@ -95,14 +94,14 @@ final class Probe {
             return connection.exchange(wait.part(wait.left() / 2), request);
         } catch (JedisException e) {
             if (e instanceof JedisDataException reply && Failures.code(reply).equals("NOAUTH")) {
-                throw Failures.answered(reply);
+                throw Failures.errorReply(reply);
             }
             LOG.log(Level.DEBUG, "advisory command", e);
             return null;
         }
     }
 
-    private void look(TimedConnection connection, Deadline wait) throws StoreFailure {
+    private void check(TimedConnection connection, Deadline wait) throws StoreFailure {
         String server = String.valueOf(connection.server);
         if (!(advisory(connection, wait, new CommandArguments(Protocol.Command.INFO)) instanceof byte[] info)) {
             LOG.log(
@@ -118,7 +117,7 @@ final class Probe {
         requireReplicas(server, facts);
         warnOfEviction(server, facts);
         if (!"1".equals(facts.get("aof_enabled"))) {
-            tellOfPersistence(
+            logPersistence(
                     server,
                     advisory(
                             connection,
@@ -213,7 +212,7 @@ final class Probe {
         }
     }
 
-    private void tellOfPersistence(String server, @Nullable Object save) {
+    private void logPersistence(String server, @Nullable Object save) {
         if (!(save instanceof List<?> pair) || pair.size() != 2 || !(pair.get(1) instanceof byte[] when)) {
             LOG.log(
                     Level.INFO,

@@ -88,10 +88,10 @@ final class RedisBackend implements LockBackend, ServerVersions {
     /** Runs the probe and returns this backend. Closes the backend if the probe fails. */
     RedisBackend probed(Probe probe) {
         boolean fine = false;
-        // One call timeout to discover the servers, and one to check them.
+        // Allow one call timeout to discover the servers, and one to check them.
         try (Deadline wait =
                 Deadline.uninterruptible(settings.context().callTimeout().multipliedBy(2))) {
-            probe.lookAtAll(connections, settings.context().callTimeout(), wait);
+            probe.checkAll(connections, settings.context().callTimeout(), wait);
             versions = probe.versions();
             fine = true;
             return this;

@@ -22,9 +22,9 @@ final class Release {
     private static final Logger LOG = System.getLogger(Release.class.getName());
 
     /** The longest assumed network delay of a request, in nanoseconds. A released key lasts equally long. */
-    private static final long ON_ITS_WAY = TimeUnit.MINUTES.toNanos(10);
+    private static final long MAX_NETWORK_DELAY = TimeUnit.MINUTES.toNanos(10);
 
-    private final AtomicBoolean toldOfSilence = new AtomicBoolean();
+    private final AtomicBoolean warnedOfPublishFailure = new AtomicBoolean();
 
     /**
      * Queued owners with a request that got no response, and the time by which it must have arrived. Their release
@@ -44,7 +44,7 @@ final class Release {
 
     boolean release(Claim claim) {
         StoredLayout keys = settings.keys(claim.name());
-        Object answer = connections.callUninterruptibly(
+        Object response = connections.callUninterruptibly(
                 settings.store(),
                 "release " + keys,
                 settings.slot(keys),
@@ -52,7 +52,7 @@ final class Release {
         if (!unanswered.isEmpty()) {
             unanswered.remove(claim.owner());
         }
-        return onReply(keys, answer);
+        return onReply(keys, response);
     }
 
     /**
@@ -82,45 +82,45 @@ final class Release {
 
     /** Returns the script's reply: a number, or an error text. */
     Object send(TimedConnection connection, Deadline wait, StoredLayout keys, String owner) {
-        Object told = connection.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseWords(keys, owner));
-        return told instanceof byte[] ? told : (Long) told;
+        Object result = connection.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseArguments(keys, owner));
+        return result instanceof byte[] ? result : (Long) result;
     }
 
-    boolean onReply(StoredLayout keys, Object answer) {
-        if (answer instanceof byte[] error) {
-            tellOfSilence(Replies.text(error));
+    boolean onReply(StoredLayout keys, Object response) {
+        if (response instanceof byte[] error) {
+            warnOfPublishFailure(Replies.text(error));
             return true;
         }
-        long ended = (Long) answer;
-        contention.noteWhoWaits(keys, ended);
+        long ended = (Long) response;
+        contention.recordReleaseResult(keys, ended);
         return ended != 0;
     }
 
-    void noteUnanswered(String owner) {
+    void recordLostResponse(String owner) {
         long now = System.nanoTime();
         if (unanswered.size() > 64) {
             unanswered.values().removeIf(until -> until - now < 0);
         }
-        unanswered.put(owner, now + ON_ITS_WAY);
+        unanswered.put(owner, now + MAX_NETWORK_DELAY);
     }
 
     /** Builds the release as one command of a pipeline. */
     CommandArguments request(StoredLayout keys, String owner) {
-        return Script.RELEASE.run(releaseKeys(keys, owner), releaseWords(keys, owner));
+        return Script.RELEASE.run(releaseKeys(keys, owner), releaseArguments(keys, owner));
     }
 
     private static List<String> releaseKeys(StoredLayout keys, String owner) {
         return List.of(keys.lock(), keys.released(owner), keys.fence());
     }
 
-    private List<String> releaseWords(StoredLayout keys, String owner) {
+    private List<String> releaseArguments(StoredLayout keys, String owner) {
         return !unanswered.isEmpty() && unanswered.containsKey(owner)
                 ? List.of(owner, keys.channel(), "late")
                 : List.of(owner, keys.channel());
     }
 
-    private void tellOfSilence(String error) {
-        if (!toldOfSilence.getAndSet(true)) {
+    private void warnOfPublishFailure(String error) {
+        if (!warnedOfPublishFailure.getAndSet(true)) {
             LOG.log(
                     Level.WARNING,
                     settings.store() + ": locks are released, but waiters cannot be notified (" + error

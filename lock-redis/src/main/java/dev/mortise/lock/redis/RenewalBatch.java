@@ -40,23 +40,23 @@ final class RenewalBatch {
         this.replication = replication;
     }
 
-    private record Asked(Grant grant, StoredLayout keys, int slot) {}
+    private record Request(Grant grant, StoredLayout keys, int slot) {}
 
     Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
         try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
-            Map<@Nullable HostAndPort, List<Asked>> groups = new LinkedHashMap<>();
+            Map<@Nullable HostAndPort, List<Request>> groups = new LinkedHashMap<>();
             for (Grant grant : grants) {
                 StoredLayout keys = settings.keys(grant.name());
                 int slot = settings.slot(keys);
                 groups.computeIfAbsent(connections.master(slot), at -> new ArrayList<>())
-                        .add(new Asked(grant, keys, slot));
+                        .add(new Request(grant, keys, slot));
             }
-            Answers answers = new Answers();
+            Results results = new Results();
             if (!groups.isEmpty()) {
-                renewInParallel(groups.values(), wait, answers);
+                renewInParallel(groups.values(), wait, results);
             }
-            return answers.result(grants.size());
+            return results.result(grants.size());
         } catch (StoreFailure e) {
             throw e.toException(settings.store(), tried);
         } catch (InterruptedException e) {
@@ -69,15 +69,15 @@ final class RenewalBatch {
      * pipeline can block. Once one server has responded, the others get a quarter of the call timeout; their leases
      * then stay unknown.
      */
-    private void renewInParallel(Collection<List<Asked>> groups, Deadline wait, Answers answers)
+    private void renewInParallel(Collection<List<Request>> groups, Deadline wait, Results results)
             throws StoreFailure, InterruptedException {
         BackgroundTasks background = connections.background();
         // The tasks get a slightly shorter limit, so that the caller learns the cause of a timeout.
         Deadline limit = Deadline.after(wait.left() / 16 * 15);
         List<CompletableFuture<?>> calls = new ArrayList<>();
-        for (List<Asked> group : groups) {
+        for (List<Request> group : groups) {
             calls.add(background.start(() -> {
-                renewAndFollow(group, limit, answers);
+                renewAndFollow(group, limit, results);
                 return true;
             }));
         }
@@ -86,7 +86,7 @@ final class RenewalBatch {
             boolean unused = background.await(CompletableFuture.allOf(all), wait.part(quarter()));
         }
         if (background.isClosed()) {
-            answers.failed(StoreFailure.closed());
+            results.failed(StoreFailure.closed());
         }
     }
 
@@ -98,40 +98,40 @@ final class RenewalBatch {
      * Renews the leases and follows one redirect. A lease that is redirected twice stays unknown until the next
      * renewal.
      */
-    private void renewAndFollow(List<Asked> group, Deadline wait, Answers answers) {
-        Map<Redirect, List<Asked>> redirected = renewAt(null, group, wait, answers);
+    private void renewAndFollow(List<Request> group, Deadline wait, Results results) {
+        Map<Redirect, List<Request>> redirected = renewAt(null, group, wait, results);
         // Confirmed renewals must not wait long for the rest.
         Deadline some = wait.part(quarter());
-        redirected.forEach((target, leases) -> renewAt(target, leases, some, answers));
+        redirected.forEach((target, leases) -> renewAt(target, leases, some, results));
     }
 
     /** Returns the leases that were redirected. */
-    private Map<Redirect, List<Asked>> renewAt(
-            @Nullable Redirect target, List<Asked> group, Deadline wait, Answers answers) {
+    private Map<Redirect, List<Request>> renewAt(
+            @Nullable Redirect target, List<Request> group, Deadline wait, Results results) {
         try {
             return connections.call(
                     Connections.Lane.RENEWALS,
                     group.get(0).slot(),
                     target,
                     wait,
-                    (connection, limit) -> exchange(connection, limit, group, answers));
+                    (connection, limit) -> exchange(connection, limit, group, results));
         } catch (StoreFailure e) {
-            answers.failed(e);
+            results.failed(e);
         } catch (InterruptedException | RuntimeException e) {
-            answers.failed(new StoreFailure(e.toString(), "see the cause of this exception", true, e));
+            results.failed(new StoreFailure(e.toString(), "see the cause of this exception", true, e));
         }
         return Map.of();
     }
 
-    private Map<Redirect, List<Asked>> exchange(
-            TimedConnection connection, Deadline wait, List<Asked> group, Answers answers) {
+    private Map<Redirect, List<Request>> exchange(
+            TimedConnection connection, Deadline wait, List<Request> group, Results results) {
         long since = settings.context().nanoTime();
         List<Object> replies = send(connection, wait, group);
         boolean durable = replies.stream().anyMatch(reply -> reply instanceof Long lease && lease > 0)
                 && replication.acknowledged(connection, wait);
-        Map<Redirect, List<Asked>> redirected = new LinkedHashMap<>();
+        Map<Redirect, List<Request>> redirected = new LinkedHashMap<>();
         JedisDataException error = null;
-        boolean answered = false;
+        boolean responded = false;
         for (int i = 0; i < group.size(); i++) {
             Object reply = replies.get(i);
             if (reply instanceof JedisRedirectionException redirect && settings.slotted()) {
@@ -141,27 +141,30 @@ final class RenewalBatch {
             } else if (reply instanceof JedisDataException e) {
                 error = error != null && Failures.isDemoted(error) ? error : e;
             } else {
-                answered = true;
+                responded = true;
                 long lease = (Long) reply;
                 Grant grant = group.get(i).grant();
                 if (lease == 0) {
-                    answers.ended(grant);
+                    results.ended(grant);
                 } else if (lease > 0 && durable) {
-                    answers.live(grant, grant.renewed(Duration.ofMillis(lease), since));
+                    results.live(grant, grant.renewed(Duration.ofMillis(lease), since));
                 }
             }
         }
         if (redirected.keySet().stream().anyMatch(target -> !target.asking())) {
             var unused = connections.refresh(connection.server);
         }
-        if (error != null && (Failures.isDemoted(error) || (!answered && redirected.isEmpty()))) {
+        if (error != null && (Failures.isDemoted(error) || (!responded && redirected.isEmpty()))) {
             throw error;
         }
         return redirected;
     }
 
-    /** Resends each request that got NOSCRIPT with the script's text: every shard has its own script cache. */
-    private static List<Object> send(TimedConnection connection, Deadline wait, List<Asked> group) {
+    /**
+     * Sends the renewals as one pipeline. Those that get NOSCRIPT are resent with the script's text, each of them,
+     * because every shard has its own script cache.
+     */
+    private static List<Object> send(TimedConnection connection, Deadline wait, List<Request> group) {
         List<Object> replies = new ArrayList<>(connection.exchange(
                 wait, group.stream().map(asked -> request(asked, false)).toList()));
         List<Integer> again = IntStream.range(0, replies.size())
@@ -178,7 +181,7 @@ final class RenewalBatch {
         return replies;
     }
 
-    private static CommandArguments request(Asked asked, boolean byText) {
+    private static CommandArguments request(Request asked, boolean byText) {
         List<String> keys = List.of(asked.keys().lock());
         List<String> arguments =
                 List.of(asked.grant().owner(), String.valueOf(asked.grant().token()));
@@ -186,7 +189,7 @@ final class RenewalBatch {
     }
 
     /** Collects the results from all servers. A retry's result replaces the earlier one. Thread-safe. */
-    private static final class Answers {
+    private static final class Results {
         private final Map<Grant, Grant> live = new LinkedHashMap<>();
         private final Map<Grant, Grant> ended = new LinkedHashMap<>();
         private @Nullable StoreFailure failure;
@@ -201,8 +204,8 @@ final class RenewalBatch {
             ended.put(asked, asked);
         }
 
-        synchronized void failed(StoreFailure trouble) {
-            failure = trouble;
+        synchronized void failed(StoreFailure cause) {
+            failure = cause;
         }
 
         /**

@@ -74,7 +74,7 @@ final class Replicas {
                 return;
             }
         } catch (JedisDataException e) {
-            throw Failures.answered(e).orEffect(true);
+            throw Failures.errorReply(e).orEffect(true);
         }
         throw StoreFailure.temporary(
                 "fewer than " + settings.replicas() + " replicas acknowledged the mark in time",
@@ -88,11 +88,11 @@ final class Replicas {
      */
     private long waitForReplicas(TimedConnection connection, Deadline wait) {
         long millis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(wait.left()) / 2);
-        Object answer = connection.exchange(
+        Object response = connection.exchange(
                 wait,
                 new CommandArguments(Protocol.Command.WAIT)
                         .add(settings.replicas())
                         .add(millis));
-        return (Long) answer;
+        return (Long) response;
     }
 }

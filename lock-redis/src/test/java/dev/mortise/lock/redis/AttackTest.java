@@ -36,11 +36,11 @@ class AttackTest {
     private static final List<String> NAMES = List.of("one", "two");
 
     /** The interval in which a holder relied on a lock, and the time at which it requested the lock. */
-    private record Hold(String name, long token, long asked, long from, long to) {}
+    private record Hold(String name, long token, long requested, long from, long to) {}
 
     private final List<Hold> holds = Collections.synchronizedList(new ArrayList<>());
-    private final List<Throwable> wrong = Collections.synchronizedList(new ArrayList<>());
-    private volatile boolean over;
+    private final List<Throwable> failures = Collections.synchronizedList(new ArrayList<>());
+    private volatile boolean finished;
 
     private static long deadline(Grant grant) {
         long lease = grant.lease().toNanos();
@@ -49,16 +49,16 @@ class AttackTest {
 
     /** Runs one client thread until the test ends. */
     private void live(RedisBackend backend, Random random) {
-        while (!over) {
+        while (!finished) {
             String name = NAMES.get(random.nextInt(NAMES.size()));
             Claim claim = ScriptsTest.claim(name, LEASE);
-            long asked = System.nanoTime();
+            long requested = System.nanoTime();
             try {
                 Grant grant = backend.acquire(claim, Duration.ofMillis(random.nextInt(400)))
                         .grant()
                         .orElse(null);
                 if (grant != null) {
-                    hold(backend, grant, asked, random);
+                    hold(backend, grant, requested, random);
                 }
             } catch (LockStoreException e) {
                 if (random.nextBoolean()) {
@@ -67,12 +67,12 @@ class AttackTest {
             } catch (InterruptedException e) {
                 releaseQuietly(backend, claim);
             } catch (RuntimeException | AssertionError e) {
-                wrong.add(e);
+                failures.add(e);
             }
         }
     }
 
-    private void hold(RedisBackend backend, Grant granted, long asked, Random random) throws InterruptedException {
+    private void hold(RedisBackend backend, Grant granted, long requested, Random random) throws InterruptedException {
         Grant grant = granted;
         long from = System.nanoTime();
         long to = from;
@@ -91,7 +91,7 @@ class AttackTest {
                 if (!renewal.ended().isEmpty()) {
                     // None of the injected faults may end a lease before its deadline.
                     if (System.nanoTime() - deadline(grant) < 0) {
-                        wrong.add(new AssertionError("ended before its time: " + grant));
+                        failures.add(new AssertionError("ended before its time: " + grant));
                     }
                     break;
                 }
@@ -106,10 +106,10 @@ class AttackTest {
         if (what == 0) {
             // The holder never releases, and relies on the lock until its deadline.
             to = Math.max(to, deadline(grant));
-            holds.add(new Hold(grant.name(), grant.token(), asked, from, to));
+            holds.add(new Hold(grant.name(), grant.token(), requested, from, to));
             return;
         }
-        holds.add(new Hold(grant.name(), grant.token(), asked, from, to));
+        holds.add(new Hold(grant.name(), grant.token(), requested, from, to));
         if (what == 1) {
             long adopts = System.nanoTime();
             Claim heir = ScriptsTest.claim(grant.name(), LEASE);
@@ -144,7 +144,7 @@ class AttackTest {
                 .until(() -> RedisStore.connect(network.port(), CALL_TIMEOUT, Map.of()), backend -> backend != null);
     }
 
-    private void attack(RedisServer server, long seed, long seconds, Consumer<Random> trouble) throws Exception {
+    private void attack(RedisServer server, long seed, long seconds, Consumer<Random> serverFault) throws Exception {
         List<TcpProxy> networks = new ArrayList<>();
         List<RedisBackend> backends = new ArrayList<>();
         List<Thread> threads = new ArrayList<>();
@@ -172,7 +172,7 @@ class AttackTest {
                     case 3 -> network.replies(TcpProxy.Mode.DROP);
                     case 4 -> network.delayReplies(Duration.ofMillis(random.nextInt(200)));
                     case 5 -> threads.get(random.nextInt(threads.size())).interrupt();
-                    case 6 -> trouble.accept(random);
+                    case 6 -> serverFault.accept(random);
                     default -> network.heal();
                 }
                 TimeUnit.MILLISECONDS.sleep(random.nextInt(60));
@@ -181,7 +181,7 @@ class AttackTest {
                 }
             }
         } finally {
-            over = true;
+            finished = true;
             networks.forEach(TcpProxy::heal);
             for (Thread thread : threads) {
                 thread.join(20_000);
@@ -194,11 +194,11 @@ class AttackTest {
 
     private static void assertGrowing(List<Hold> all) {
         assertThat(all).extracting(Hold::token).doesNotHaveDuplicates();
-        List<Hold> byAnswer =
+        List<Hold> byResponse =
                 all.stream().sorted(Comparator.comparingLong(Hold::from)).toList();
         for (Hold later : all) {
-            for (Hold earlier : byAnswer) {
-                if (earlier.from() - later.asked() >= 0) {
+            for (Hold earlier : byResponse) {
+                if (earlier.from() - later.requested() >= 0) {
                     break;
                 }
                 assertThat(later.token()).as("%s after %s", later, earlier).isGreaterThan(earlier.token());
@@ -207,7 +207,7 @@ class AttackTest {
     }
 
     @Test
-    void withinWhatIsDeclaredNobodyOverlaps() throws Exception {
+    void holdsNeverOverlapUnderSurvivableFaults() throws Exception {
         long seed = TestSeed.get();
         try (RedisServer server = new RedisServer()) {
             attack(server, seed, 8, random -> {
@@ -227,7 +227,7 @@ class AttackTest {
                     }
                 }
             });
-            assertThat(wrong).as("seed %d", seed).isEmpty();
+            assertThat(failures).as("seed %d", seed).isEmpty();
             assertThat(holds.size()).as("seed %d", seed).isGreaterThan(20);
             for (String name : NAMES) {
                 List<Hold> all = holds.stream()

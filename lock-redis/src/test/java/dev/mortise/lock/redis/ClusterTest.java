@@ -195,7 +195,7 @@ class ClusterTest {
         for (RedisServer each : cluster.masters) {
             slot(each, name, "NODE", to);
         }
-        cluster.agree();
+        cluster.awaitAgreement();
     }
 
     /**
@@ -292,7 +292,7 @@ class ClusterTest {
      * succeeds if the migration ends in time.
      */
     @Test
-    void inTheMiddleOfAMoveIsSaid() throws Exception {
+    void slotMigrationIsReportedAndRetried() throws Exception {
         useShortCallTimeout();
         String name = cluster.name(0, 4);
         RedisServer from = cluster.masters.get(0);
@@ -322,7 +322,7 @@ class ClusterTest {
      * Acquires three names at the first server, and moves the second name's keys without finishing its slot's
      * migration.
      */
-    private List<Grant> inAnOpenMove(RedisServer from, RedisServer to) throws InterruptedException {
+    private List<Grant> acquireAndStartMigration(RedisServer from, RedisServer to) throws InterruptedException {
         List<Grant> held = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             held.add(acquire(cluster.name(0, 10 + i)));
@@ -337,10 +337,10 @@ class ClusterTest {
      * if the target has not cached the script.
      */
     @Test
-    void renewalsFollowAnOpenMove() throws Exception {
+    void renewalsFollowAnUnfinishedMigration() throws Exception {
         RedisServer from = cluster.masters.get(0);
         RedisServer to = cluster.masters.get(1);
-        List<Grant> held = inAnOpenMove(from, to);
+        List<Grant> held = acquireAndStartMigration(from, to);
         try {
             to.ask("SCRIPT", "FLUSH");
             assertThat(backend.renew(held.subList(1, 2)).live()).hasSize(1);
@@ -363,7 +363,7 @@ class ClusterTest {
      * retrying.
      */
     @Test
-    void movedIsNotAskedAgainAndAgain() {
+    void singleServerClientDoesNotRetryMoved() {
         RedisServer one = cluster.masters.get(0);
         RightsTest.user(one, "least", "secret", RightsTest.RIGHTS);
         try (LockBackend other = RedisStore.connect(
@@ -377,7 +377,7 @@ class ClusterTest {
 
     /** An outdated slot map costs only one extra request. */
     @Test
-    void aMovedSlotIsLearnt() throws Exception {
+    void slotMapIsUpdatedAfterMoved() throws Exception {
         String name = cluster.name(2, 5);
         acquire(name);
         RedisServer from = cluster.masters.get(2);
@@ -398,7 +398,7 @@ class ClusterTest {
 
     /** Renewals go to all servers at once. A server that does not respond leaves only its own leases unknown. */
     @Test
-    void aServerThatHangsHoldsUpNoOthers() throws Exception {
+    void hangingServerDoesNotDelayTheOthers() throws Exception {
         useShortCallTimeout();
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
@@ -523,7 +523,7 @@ class ClusterTest {
 
     /** A backend over the application's client finds each name at the same server, and follows a slot that migrates. */
     @Test
-    void overAClientOfTheApplication() throws Exception {
+    void worksOverTheApplicationsClient() throws Exception {
         HostAndPort seed = new HostAndPort("127.0.0.1", cluster.masters.get(0).port());
         BackendContext context = BackendContext.of(System::nanoTime, RedisStore.CALL_TIMEOUT);
         try (RedisClusterClient client =
@@ -638,7 +638,7 @@ class ClusterTest {
     }
 
     @Test
-    void whatIsNoClusterIsTold() {
+    void mismatchedTopologyIsReported() {
         try (RedisServer alone = new RedisServer()) {
             assertThatThrownBy(() -> RedisCluster.connect("redis+cluster://127.0.0.1:" + alone.port(), Map.of()))
                     .isInstanceOf(LockStoreException.class)
@@ -706,7 +706,7 @@ class ClusterTest {
 
     /** One seed is down, and the other reports the whole topology. */
     @Test
-    void oneServerThatAnswersIsEnoughToFindTheOthers() throws Exception {
+    void oneRespondingSeedIsEnough() throws Exception {
         int gone = Ports.free();
         try (LockBackend other = RedisCluster.connect(
                 "redis+cluster://127.0.0.1:" + gone + ",127.0.0.1:"

@@ -115,7 +115,7 @@ class FaultsTest {
     }
 
     @Test
-    void aDeadServerIsToldAtOnce() throws InterruptedException {
+    void deadServerFailsCallsPromptly() throws InterruptedException {
         useShortCallTimeout();
         Grant grant = acquire(far, "a");
         store.server.kill();
@@ -132,20 +132,20 @@ class FaultsTest {
 
     /** Each byte arrives within the socket timeout, but the response never completes. */
     @Test
-    void anAnswerThatTricklesInEndsEveryCall() throws Exception {
-        try (ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+    void tricklingResponseTimesOut() throws Exception {
+        try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
             CompletableFuture<Boolean> trickles = new CompletableFuture<>();
             threads.execute(() -> {
                 try {
                     while (true) {
-                        Socket socket = door.accept();
+                        Socket socket = listener.accept();
                         threads.execute(() -> serve(socket, trickles));
                     }
                 } catch (IOException e) {
                     // The test is over.
                 }
             });
-            try (RedisBackend slow = RedisStore.connect(door.getLocalPort(), SHORT_TIMEOUT, Map.of())) {
+            try (RedisBackend slow = RedisStore.connect(listener.getLocalPort(), SHORT_TIMEOUT, Map.of())) {
                 trickles.complete(true);
                 assertAllEnd(slow, ScriptsTest.claim("a").granted(Duration.ofSeconds(30), 1, System.nanoTime()));
             }
@@ -159,8 +159,8 @@ class FaultsTest {
             byte[] request = new byte[1 << 16];
             for (int n; (n = socket.getInputStream().read(request)) >= 0; ) {
                 if (!trickles.isDone()) {
-                    String asked = new String(request, 0, n, StandardCharsets.ISO_8859_1);
-                    out.write((asked.contains("INFO") ? "$13\r\nrole:master\r\n\r\n" : "+OK\r\n")
+                    String text = new String(request, 0, n, StandardCharsets.ISO_8859_1);
+                    out.write((text.contains("INFO") ? "$13\r\nrole:master\r\n\r\n" : "+OK\r\n")
                             .getBytes(StandardCharsets.ISO_8859_1));
                     continue;
                 }
@@ -177,7 +177,7 @@ class FaultsTest {
 
     /** The request does not fit into the socket buffers, and a write has no timeout of its own. */
     @Test
-    void aWriteThatHangsEnds() throws Exception {
+    void blockedWriteTimesOut() throws Exception {
         // Connect directly, because the proxy would read the request from the socket.
         near.close();
         near = RedisStore.connect(store.server.port(), SHORT_TIMEOUT, Map.of());
@@ -209,7 +209,7 @@ class FaultsTest {
     // ---- Unknown outcomes
 
     @Test
-    void aLostAnswerToEachOperation() throws InterruptedException {
+    void everyOperationCanBeRetriedAfterALostResponse() throws InterruptedException {
         store.network.loseReplyTo(request -> request.contains("EVAL"));
         Claim claim = ScriptsTest.claim("a");
         LockStoreException thrown = (LockStoreException) catchThrowable(() -> far.acquire(claim, Duration.ZERO));
@@ -257,7 +257,7 @@ class FaultsTest {
     }
 
     @Test
-    void aHeirThatComesAfterItsReleaseTakesNothing() throws Exception {
+    void adoptThatArrivesAfterItsReleaseTakesNothing() throws Exception {
         useShortCallTimeout();
         Grant grant = acquire(far, "a");
         Claim heir = ScriptsTest.claim("a");
@@ -295,7 +295,7 @@ class FaultsTest {
     }
 
     @Test
-    void whoIsInterruptedBeforeSendsNothing() throws Exception {
+    void interruptedThreadSendsNoAcquire() throws Exception {
         long before = runs();
         Thread.currentThread().interrupt();
         assertThatThrownBy(() -> far.acquire(ScriptsTest.claim("a"), Duration.ZERO))
@@ -305,7 +305,7 @@ class FaultsTest {
     }
 
     @Test
-    void anInterruptDoesNotKeepOthersFromTheirWork() throws Exception {
+    void renewAndReleaseIgnoreInterrupts() throws Exception {
         Grant grant = acquire(far, "a");
         Thread.currentThread().interrupt();
         Renewal renewal = far.renew(List.of(grant));
@@ -348,7 +348,7 @@ class FaultsTest {
     }
 
     @Test
-    void aServerWithoutMemoryIsToldAsWhatItIs() throws InterruptedException {
+    void outOfMemoryIsReported() throws InterruptedException {
         Grant grant = acquire(near, "a");
         store.server.ask("CONFIG", "SET", "maxmemory", "1");
         assertThat(refused(() -> near.acquire(ScriptsTest.claim("b"), Duration.ZERO)))
@@ -363,7 +363,7 @@ class FaultsTest {
 
     /** If the release succeeded, a delayed acquire could take the lock once the server accepts writes again. */
     @Test
-    void aReleaseThatLeftNoMarkIsNone() throws InterruptedException {
+    void releaseFailsIfItCannotWriteTheReleasedKey() throws InterruptedException {
         Claim late = ScriptsTest.claim("a");
         store.server.ask("CONFIG", "SET", "min-replicas-to-write", "1");
         assertThatThrownBy(() -> near.release(late))
@@ -377,7 +377,7 @@ class FaultsTest {
     }
 
     @Test
-    void aServerWithoutADiskIsToldAsWhatItIs() throws Exception {
+    void diskFailureIsReported() throws Exception {
         java.nio.file.Path gone = java.nio.file.Files.createTempDirectory("mrd");
         try (RedisServer server = new RedisServer("--save", "3600 1", "--dir", gone.toString());
                 RedisBackend backend = RedisStore.connect(server.port(), RedisStore.CALL_TIMEOUT, Map.of())) {
@@ -398,7 +398,7 @@ class FaultsTest {
     }
 
     @Test
-    void aMasterThatBecomesAReplicaIsToldAsWhatItIs() throws InterruptedException {
+    void demotedMasterIsReported() throws InterruptedException {
         Grant grant = acquire(near, "a");
         store.server.ask("REPLICAOF", "127.0.0.1", "1");
         assertThat(refused(() -> near.acquire(ScriptsTest.claim("b"), Duration.ZERO)))

@@ -153,7 +153,7 @@ class OwnClientTest {
 
     /** When a retry times out, the message also gives the failure that caused the retry. */
     @Test
-    void theFirstFailureIsNotForgotten() throws Exception {
+    void timeoutOfARetryReportsTheFirstFailure() throws Exception {
         try (RedisClient client = client(8, Duration.ofSeconds(10))) {
             AtomicInteger borrowed = new AtomicInteger(-1_000);
             Semaphore slow = new Semaphore(0);
@@ -192,7 +192,7 @@ class OwnClientTest {
 
     /** The pool's own wait limit applies if it is shorter than the call timeout. */
     @Test
-    void aPoolThatRefusesAtOnceIsHeard() throws Exception {
+    void shorterWaitLimitOfThePoolApplies() throws Exception {
         try (RedisClient client = client(1, Duration.ZERO);
                 LockBackend backend = over(client)) {
             try (Connection taken = client.getPool().getResource()) {
@@ -231,7 +231,7 @@ class OwnClientTest {
     }
 
     @Test
-    void itIsNotClosed() throws Exception {
+    void applicationsClientIsNotClosed() throws Exception {
         try (RedisClient client = client(4, Duration.ofSeconds(-1))) {
             for (int i = 0; i < 3; i++) {
                 try (LockBackend backend = over(client)) {
@@ -253,7 +253,7 @@ class OwnClientTest {
 
     /** If the application has closed its client, the error says so instead of blaming the server. */
     @Test
-    void aClosedClientIsTold() throws Exception {
+    void closedClientIsReported() throws Exception {
         RedisClient client = client(4, Duration.ofSeconds(-1));
         try (LockBackend backend = over(client)) {
             client.close();

@@ -61,7 +61,7 @@ public final class RedisCluster implements Store {
             for (int i = 1; i < MASTERS; i++) {
                 meet(masters.get(0), masters.get(i));
             }
-            awaitWell();
+            awaitHealthy();
             if (faults != null) {
                 for (RedisServer master : masters) {
                     RedisServer replica = faults.node();
@@ -97,22 +97,22 @@ public final class RedisCluster implements Store {
         one.ask("CLUSTER", "MEET", "127.0.0.1", String.valueOf(other.port()), bus);
     }
 
-    private void awaitWell() {
+    private void awaitHealthy() {
         await().atMost(Duration.ofSeconds(60))
                 .ignoreExceptions()
-                .until(() -> masters.stream().allMatch(RedisCluster::isWell));
+                .until(() -> masters.stream().allMatch(RedisCluster::isHealthy));
     }
 
     private void awaitReplicas() {
-        awaitWell();
+        awaitHealthy();
         await().atMost(Duration.ofSeconds(60))
                 .ignoreExceptions()
                 .until(() -> replicas.stream().noneMatch(RedisServer::isMaster)
-                        && replicas.stream().allMatch(RedisCluster::isWell));
+                        && replicas.stream().allMatch(RedisCluster::isHealthy));
         replicas.forEach(RedisFaults::awaitReplication);
     }
 
-    private static boolean isWell(RedisServer node) {
+    private static boolean isHealthy(RedisServer node) {
         String info = (String) node.ask("CLUSTER", "INFO");
         return info.contains("cluster_state:ok")
                 && info.contains("cluster_slots_ok:" + SlotMap.SLOTS)
@@ -123,7 +123,7 @@ public final class RedisCluster implements Store {
      * Waits until all masters agree on the topology. This is needed between two changes, because a server that has
      * missed the first one considers the second outdated.
      */
-    void agree() {
+    void awaitAgreement() {
         List<String> ids = masters.stream().map(RedisCluster::id).toList();
         await().atMost(Duration.ofSeconds(60))
                 .until(() -> masters.stream()
@@ -211,16 +211,16 @@ public final class RedisCluster implements Store {
         RedisServer node() {
             int port = Ports.free();
             String bus = String.valueOf(Ports.free());
-            TcpProxy way = to(port);
+            TcpProxy proxy = to(port);
             List<String> settings = new ArrayList<>(List.of("--cluster-enabled", "yes"));
             settings.addAll(List.of("--port", String.valueOf(port), "--cluster-port", bus));
-            settings.addAll(List.of("--cluster-announce-port", String.valueOf(way.port())));
+            settings.addAll(List.of("--cluster-announce-port", String.valueOf(proxy.port())));
             settings.addAll(List.of("--cluster-announce-bus-port", bus));
             settings.addAll(List.of("--cluster-node-timeout", "15000", "--cluster-replica-no-failover", "yes"));
             settings.addAll(List.of("--repl-diskless-sync-delay", "0"));
             settings.addAll(RedisFaults.DEFAULT_PERSISTENCE);
             RedisServer server = servers.server(settings);
-            add(server, way);
+            add(server, proxy);
             return server;
         }
 
@@ -249,7 +249,7 @@ public final class RedisCluster implements Store {
             // replica that sends one.
             replicas.forEach(each -> each.ask("CONFIG", "SET", "masterauth", "none-is-wanted"));
             masters.forEach(each -> each.ask("CLIENT", "KILL", "TYPE", "replica"));
-            RedisFaults.lack();
+            RedisFaults.letClientsWrite();
             List<RedisServer> next = List.copyOf(replicas);
             replicas.clear();
             replicas.addAll(masters);
@@ -260,7 +260,7 @@ public final class RedisCluster implements Store {
                 each.ask("CONFIG", "SET", "masterauth", "");
                 each.ask("CLUSTER", "FAILOVER", "TAKEOVER");
             });
-            awaitWell();
+            awaitHealthy();
             return () -> {
                 replicas.forEach(RedisServer::start);
                 awaitReplicas();

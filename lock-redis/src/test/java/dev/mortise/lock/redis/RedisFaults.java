@@ -34,7 +34,7 @@ public final class RedisFaults implements AutoCloseable {
     private static final Duration STEP = Duration.ofHours(1);
 
     /** How long clients keep working after a snapshot or a replication cut, in milliseconds. */
-    private static final long LACKING = 200;
+    private static final long WRITE_MILLIS = 200;
 
     private static final String SHIFT = "for _, key in ipairs(redis.call('KEYS', '*')) do"
             + " local rest = redis.call('PTTL', key)"
@@ -61,7 +61,7 @@ public final class RedisFaults implements AutoCloseable {
         switch (fault) {
             case SERVER_STOPPED -> {
                 servers.forEach(each -> each.signal("STOP"));
-                return () -> servers.forEach(RedisFaults::goOn);
+                return () -> servers.forEach(RedisFaults::resume);
             }
             case SERVER_KILLED -> {
                 servers.forEach(RedisServer::kill);
@@ -75,7 +75,7 @@ public final class RedisFaults implements AutoCloseable {
             case DATA_OLD -> {
                 Map<RedisServer, Path> copies = new LinkedHashMap<>();
                 servers.forEach(each -> copies.put(each, each.copy()));
-                lack();
+                letClientsWrite();
                 servers.forEach(RedisServer::kill);
                 copies.forEach(RedisServer::restore);
                 return () -> servers.forEach(RedisServer::start);
@@ -100,11 +100,11 @@ public final class RedisFaults implements AutoCloseable {
      * Lets the clients make writes that are missing from an earlier copy of the data, or from a replica that was cut
      * off.
      */
-    static void lack() throws InterruptedException {
-        TimeUnit.MILLISECONDS.sleep(LACKING);
+    static void letClientsWrite() throws InterruptedException {
+        TimeUnit.MILLISECONDS.sleep(WRITE_MILLIS);
     }
 
-    private static void goOn(RedisServer server) {
+    private static void resume(RedisServer server) {
         server.signal("CONT");
         server.ask("PING");
     }
@@ -137,8 +137,8 @@ public final class RedisFaults implements AutoCloseable {
         about.put("store", store);
         about.put("version", server.info("server").get("redis_version"));
         for (String setting : List.of("save", "appendonly", "appendfsync")) {
-            List<?> answer = (List<?>) server.ask("CONFIG", "GET", setting);
-            about.put(setting, (String) answer.get(1));
+            List<?> reply = (List<?>) server.ask("CONFIG", "GET", setting);
+            about.put(setting, (String) reply.get(1));
         }
         about.put("clocks", shim.isPresent() ? "stepped for real" : "as if stepped, by the ends of keys");
         return about;

@@ -72,7 +72,7 @@ class RedisLocksTest {
     }
 
     @Test
-    void clientsOfOneServer() throws Exception {
+    void worksOverASingleServerClient() throws Exception {
         try (RedisServer server = new RedisServer();
                 RedisBackend other = RedisStore.connect(server.port(), RedisStore.CALL_TIMEOUT, java.util.Map.of())) {
             HostAndPort at = new HostAndPort("127.0.0.1", server.port());
@@ -107,7 +107,7 @@ class RedisLocksTest {
 
     @Test
     @SuppressWarnings("deprecation") // The test needs a deprecated constructor of UnifiedJedis.
-    void aProvider() throws Exception {
+    void worksOverAConnectionProvider() throws Exception {
         try (RedisServer server = new RedisServer();
                 PooledConnectionProvider provider =
                         new PooledConnectionProvider(new HostAndPort("127.0.0.1", server.port()))) {

@@ -18,7 +18,7 @@ import java.util.function.BooleanSupplier;
 /** Injects the kit's faults into a group of Redis servers, each of which is behind a proxy. */
 abstract class RedisNetwork implements Faults, AutoCloseable {
     final RedisFaults servers;
-    private final Map<RedisServer, TcpProxy> ways = new LinkedHashMap<>();
+    private final Map<RedisServer, TcpProxy> proxies = new LinkedHashMap<>();
 
     /** {@code servers} may be null if only network faults are injected. */
     RedisNetwork(RedisFaults servers) {
@@ -27,9 +27,9 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
 
     /** Starts a proxy for this server, and registers it. */
     TcpProxy to(RedisServer server) {
-        TcpProxy way = to(server.port());
-        ways.put(server, way);
-        return way;
+        TcpProxy proxy = to(server.port());
+        proxies.put(server, proxy);
+        return proxy;
     }
 
     static TcpProxy to(int port) {
@@ -41,30 +41,30 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
     }
 
     /** Registers a proxy that was started first, because the server needed its address at startup. */
-    void add(RedisServer server, TcpProxy way) {
-        ways.put(server, way);
+    void add(RedisServer server, TcpProxy proxy) {
+        proxies.put(server, proxy);
     }
 
     /** Returns the proxy's port, through which clients and other servers reach this server. */
     String port(RedisServer server) {
-        return String.valueOf(ways.get(server).port());
+        return String.valueOf(proxies.get(server).port());
     }
 
     /** Returns the servers that accept writes. */
     abstract List<RedisServer> masters();
 
     List<RedisServer> all() {
-        return List.copyOf(ways.keySet());
+        return List.copyOf(proxies.keySet());
     }
 
     @Override
     public void delayReplies(Duration by) {
-        ways.values().forEach(way -> way.delayReplies(by));
+        proxies.values().forEach(proxy -> proxy.delayReplies(by));
     }
 
     @Override
     public BooleanSupplier loseReply() {
-        return TcpProxy.loseReplyTo(request -> request.contains("EVAL"), ways.values());
+        return TcpProxy.loseReplyTo(request -> request.contains("EVAL"), proxies.values());
     }
 
     /** Pauses writes at the masters. That blocks the scripts, but not the test's own reads. */
@@ -77,12 +77,12 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
 
     @Override
     public void heal() {
-        ways.values().forEach(TcpProxy::heal);
+        proxies.values().forEach(TcpProxy::heal);
     }
 
     @Override
     public Collection<TcpProxy> clientProxies() {
-        return ways.values();
+        return proxies.values();
     }
 
     @Override
@@ -93,13 +93,13 @@ abstract class RedisNetwork implements Faults, AutoCloseable {
     @Override
     public AutoCloseable begin(Fault fault) throws Exception {
         return TcpProxy.FAULTS.contains(fault)
-                ? TcpProxy.begin(fault, new ArrayList<>(ways.values()))
+                ? TcpProxy.begin(fault, new ArrayList<>(proxies.values()))
                 : servers.begin(fault, all());
     }
 
     @Override
     public void close() {
-        ways.values().forEach(TcpProxy::close);
+        proxies.values().forEach(TcpProxy::close);
         if (servers != null) {
             servers.close();
         }

@@ -56,7 +56,7 @@ class RedisProviderTest {
     }
 
     @Test
-    void badUrisAreRefusedBeforeAnyInput() {
+    void badUrisAreRefusedWithoutIo() {
         assertBad("redis://", "host");
         assertBad("redis://a,b", "2 hosts", "redis+sentinel");
         assertBad("redis://u:hunter2@a/x", "path", "redis://host/1");
@@ -97,7 +97,7 @@ class RedisProviderTest {
     }
 
     @Test
-    void nobodyThere() throws Exception {
+    void unreachableServerIsReported() throws Exception {
         int port = Ports.free();
         for (String uri : List.of(
                 "redis://u:hunter2@127.0.0.1:" + port,
@@ -117,7 +117,7 @@ class RedisProviderTest {
     }
 
     @Test
-    void clientsFindIt() throws Exception {
+    void lockClientFindsTheProvider() throws Exception {
         try (RedisServer server = new RedisServer();
                 LockClient locks = LockClient.connect("redis://127.0.0.1:" + server.port() + "/3?prefix=app:locks")) {
             try (Lease lease = locks.lock("a").tryAcquire().orElseThrow()) {
@@ -206,7 +206,7 @@ class RedisProviderTest {
     }
 
     @Test
-    void persistenceIsToldOf() {
+    void missingPersistenceIsAWarning() {
         try (RedisServer server = new RedisServer()) {
             String uri = "redis://127.0.0.1:" + server.port();
             assertThat(loggedByOpening(uri))
@@ -232,7 +232,7 @@ class RedisProviderTest {
     }
 
     @Test
-    void whatMayNotBeLookedAtIsSaid() throws Exception {
+    void forbiddenChecksAreLogged() throws Exception {
         try (RedisServer server = new RedisServer()) {
             server.ask("ACL", "SETUSER", "poor", "on", ">x", "~mortise:*", "&mortise:*", "+@all", "-config", "-info");
             String uri = "redis://poor:x@127.0.0.1:" + server.port();
@@ -277,16 +277,16 @@ class RedisProviderTest {
 
     /** Connects to a fake server that returns this text for INFO, and OK for everything else. */
     private static void openFake(String info) throws Exception {
-        try (ServerSocket door = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+        try (ServerSocket listener = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             Thread server = new Thread(() -> {
-                try (Socket socket = door.accept()) {
+                try (Socket socket = listener.accept()) {
                     InputStream in = socket.getInputStream();
                     OutputStream out = socket.getOutputStream();
                     byte[] request = new byte[10_000];
                     for (int n = in.read(request); n > 0; n = in.read(request)) {
-                        boolean asked = new String(request, 0, n, StandardCharsets.US_ASCII).contains("INFO");
-                        String answer = asked ? "$" + info.length() + "\r\n" + info + "\r\n" : "+OK\r\n";
-                        out.write(answer.getBytes(StandardCharsets.US_ASCII));
+                        boolean isInfo = new String(request, 0, n, StandardCharsets.US_ASCII).contains("INFO");
+                        String reply = isInfo ? "$" + info.length() + "\r\n" + info + "\r\n" : "+OK\r\n";
+                        out.write(reply.getBytes(StandardCharsets.US_ASCII));
                     }
                 } catch (java.io.IOException e) {
                     // The client has closed the connection.
@@ -294,7 +294,7 @@ class RedisProviderTest {
             });
             server.setDaemon(true);
             server.start();
-            open("redis://127.0.0.1:" + door.getLocalPort()).close();
+            open("redis://127.0.0.1:" + listener.getLocalPort()).close();
         }
     }
 }

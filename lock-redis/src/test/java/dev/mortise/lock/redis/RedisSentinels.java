@@ -158,13 +158,13 @@ public final class RedisSentinels implements Store {
         /** Starts a server that announces its proxy's address, so that all connections go through the proxy. */
         RedisServer server() {
             int port = Ports.free();
-            TcpProxy way = to(port);
+            TcpProxy proxy = to(port);
             List<String> settings = new ArrayList<>(RedisFaults.DEFAULT_PERSISTENCE);
             settings.addAll(List.of("--replica-announce-ip", "127.0.0.1"));
-            settings.addAll(List.of("--replica-announce-port", String.valueOf(way.port())));
+            settings.addAll(List.of("--replica-announce-port", String.valueOf(proxy.port())));
             settings.addAll(List.of("--port", String.valueOf(port), "--repl-diskless-sync-delay", "0"));
             RedisServer server = servers.server(settings);
-            add(server, way);
+            add(server, proxy);
             return server;
         }
 
@@ -186,7 +186,7 @@ public final class RedisSentinels implements Store {
             RedisServer replica = RedisSentinels.this.servers.get(RedisSentinels.this.servers.get(0) == leader ? 1 : 0);
             switch (fault) {
                 case LEADER_KILLED -> {
-                    leave(replica);
+                    cutOff(replica);
                     leader.kill();
                     failOver(replica);
                     return () -> {
@@ -195,7 +195,7 @@ public final class RedisSentinels implements Store {
                     };
                 }
                 case LEADER_CUT_OFF -> {
-                    leave(replica);
+                    cutOff(replica);
                     replica.ask("REPLICAOF", "NO", "ONE");
                     RedisServer sentinel = sentinels.get(0);
                     sentinel.ask("SENTINEL", "REMOVE", MASTER);
@@ -257,9 +257,9 @@ public final class RedisSentinels implements Store {
         }
 
         /** Cuts off the replica, and lets the master make grants that the replica misses. */
-        private void leave(RedisServer replica) throws InterruptedException {
+        private void cutOff(RedisServer replica) throws InterruptedException {
             replica.ask("REPLICAOF", "127.0.0.1", String.valueOf(Ports.free()));
-            RedisFaults.lack();
+            RedisFaults.letClientsWrite();
         }
 
         private void awaitNext(RedisServer next) {

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 @RealTime
 class RedisServerTest {
     @Test
-    void startsAgainWithWhatIsLeft() {
+    void restartsWithItsRemainingData() {
         try (RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always")) {
             server.ask("SET", "a", "ä 1");
             server.kill();

@@ -44,7 +44,7 @@ class RightsTest {
     static final List<String> RIGHTS = PrintedRights.of("redis.md");
 
     /** The additional permissions that the probe needs. */
-    private static final List<String> LOOKS = List.of("+info", "+config|get");
+    private static final List<String> PROBE_RIGHTS = List.of("+info", "+config|get");
 
     private static RedisServer server;
 
@@ -111,7 +111,7 @@ class RightsTest {
 
     private static List<String> without(String right) {
         List<String> rights = new ArrayList<>(RIGHTS);
-        rights.addAll(LOOKS);
+        rights.addAll(PROBE_RIGHTS);
         assertThat(rights.remove(right)).isTrue();
         return rights;
     }
@@ -152,7 +152,7 @@ class RightsTest {
     }
 
     /** Runs each lock operation of the backend, and checks its result. */
-    private static void everything(LockBackend backend) throws Exception {
+    private static void runAllOperations(LockBackend backend) throws Exception {
         Grant held = acquire(backend, "a");
         CompletableFuture<Attempt> wait = waiting(backend, "a");
         await().until(() -> !((List<?>) server.ask("PUBSUB", "CHANNELS")).isEmpty());
@@ -207,10 +207,10 @@ class RightsTest {
 
     /** A user who may not run INFO can still lock, and gets a warning about the skipped checks. */
     @Test
-    void withoutTheRightToLookMoreIsNotChecked() throws Exception {
+    void probeIsSkippedWithoutTheRightToInfo() throws Exception {
         user("least", "secret", RIGHTS);
         try (LockBackend backend = least()) {
-            everything(backend);
+            runAllOperations(backend);
         }
         assertThat(warnings()).hasSize(1).first().asString().contains("not checked", "INFO");
     }
@@ -237,10 +237,10 @@ class RightsTest {
     }
 
     @Test
-    void aMissingCommandOfOthersIsNamed() throws Exception {
+    void aMissingCommandOfOtherOperationsIsNamed() throws Exception {
         user("most", "secret", without("+eval").stream().toList());
         List<String> all = new ArrayList<>(RIGHTS);
-        all.addAll(LOOKS);
+        all.addAll(PROBE_RIGHTS);
         user("most", "secret", all);
         try (LockBackend most = open("user", "most", "password", "secret")) {
             Grant held = acquire(most, "a");
@@ -263,7 +263,7 @@ class RightsTest {
 
     /** The lock is already taken when WAIT is refused, so the backend must release it. */
     @Test
-    void whoMayNotWaitForReplicasKeepsNothing() throws Exception {
+    void grantIsReleasedIfWaitIsForbidden() throws Exception {
         user("least", "secret", without("+info"));
         try (LockBackend backend = open("user", "least", "password", "secret", "replicas", "1")) {
             LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> acquire(backend, "a"));
@@ -277,9 +277,9 @@ class RightsTest {
     }
 
     @Test
-    void aRenewalThatMayNotReadSaysSo() throws Exception {
+    void renewalNamesTheMissingRightToGet() throws Exception {
         List<String> all = new ArrayList<>(RIGHTS);
-        all.addAll(LOOKS);
+        all.addAll(PROBE_RIGHTS);
         user("most", "secret", all);
         user("least", "secret", without("+get"));
         try (LockBackend most = open("user", "most", "password", "secret");
@@ -291,7 +291,7 @@ class RightsTest {
 
     /** The waiters poll instead, and the warning is logged once. */
     @Test
-    void whoMayNotSubscribeIsToldOnce() throws Exception {
+    void forbiddenSubscribeIsLoggedOnce() throws Exception {
         user("least", "secret", without("+subscribe"));
         try (LockBackend backend = least()) {
             acquire(backend, "a");
@@ -330,7 +330,7 @@ class RightsTest {
      * so its absence is not logged.
      */
     @Test
-    void whoMayNotPublishIsTold() throws Exception {
+    void forbiddenPublishIsLoggedOnce() throws Exception {
         for (String right : List.of("+publish", "&mortise:*", "+pubsub|numsub")) {
             synchronized (logged) {
                 logged.clear();
@@ -358,7 +358,7 @@ class RightsTest {
         for (String password :
                 List.of("secret", "p@ss:w/rd?#%&= +", "w\u00f6rd\u20ac\ud83d\ude00", "\"'\\ \t$(x)`", "a,b;c")) {
             List<String> all = new ArrayList<>(RIGHTS);
-            all.addAll(LOOKS);
+            all.addAll(PROBE_RIGHTS);
             user("us\u00e9r@x:y", password, all);
             try (LockBackend backend = open("user", "us\u00e9r@x:y", "password", password)) {
                 assertThat(backend.release(acquire(backend, "a").claim())).isTrue();
@@ -379,7 +379,7 @@ class RightsTest {
     }
 
     @Test
-    void aWrongPasswordIsThatAndIsNotShown() {
+    void wrongPasswordIsReportedButNotShown() {
         String wrong = "wr0ng-p@ss";
         user("least", "secret", RIGHTS);
         List<String[]> all = List.of(
@@ -411,7 +411,7 @@ class RightsTest {
 
     /** The client sends a password to a server that has none. The error explains this without showing the password. */
     @Test
-    void aPasswordThatNobodyAskedForIsRefused() {
+    void passwordForAServerWithoutOneIsReported() {
         try (RedisServer open = new RedisServer()) {
             LockStoreException e = catchThrowableOfType(
                     LockStoreException.class,
@@ -428,9 +428,9 @@ class RightsTest {
      * The password is changed under a running client. Its new connections are refused, and the error gives the reason.
      */
     @Test
-    void aPasswordThatWasChangedIsToldWhenConnectionsAreMadeAnew() throws Exception {
+    void changedPasswordIsReportedOnReconnect() throws Exception {
         List<String> all = new ArrayList<>(RIGHTS);
-        all.addAll(LOOKS);
+        all.addAll(PROBE_RIGHTS);
         user("least", "secret", all);
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
@@ -451,7 +451,7 @@ class RightsTest {
     }
 
     @Test
-    void tooManyClientsAreToldAsThat() {
+    void tooManyClientsIsReported() {
         try (RedisServer small = new RedisServer("--maxclients", "2")) {
             try (LockBackend first = RedisStore.connect(small.port(), CALL_TIMEOUT, Map.of())) {
                 small.ask("CONFIG", "SET", "maxclients", "1");

@@ -82,7 +82,7 @@ class ScriptsTest {
     }
 
     @Test
-    void oneRequestEach() throws InterruptedException {
+    void eachOperationIsOneRequest() throws InterruptedException {
         // Load the scripts first.
         Grant first = acquire(claim("a"));
         backend.renew(List.of(first));
@@ -127,7 +127,7 @@ class ScriptsTest {
     }
 
     @Test
-    void scriptsComeBackByThemselves() throws InterruptedException {
+    void flushedScriptsAreReloaded() throws InterruptedException {
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 250; i++) {
             grants.add(acquire(claim("flushed-" + i)));
@@ -147,7 +147,7 @@ class ScriptsTest {
     }
 
     @Test
-    void everyKeyEnds() throws InterruptedException {
+    void everyKeyExpires() throws InterruptedException {
         Grant grant = acquire(claim("{a}b%ä"));
         assertThat(ttl(keys("{a}b%ä").fence())).isBetween(86_000_000L, 86_400_000L);
         Claim never = claim("{a}b%ä");
@@ -191,9 +191,9 @@ class ScriptsTest {
     }
 
     @Test
-    void somebodyElsesKeyIsLeftAlone() throws InterruptedException {
-        Grant well = acquire(claim("well"));
-        Grant hurt = acquire(claim("hurt"));
+    void keyOfAnotherTypeIsLeftAlone() throws InterruptedException {
+        Grant intact = acquire(claim("well"));
+        Grant damaged = acquire(claim("hurt"));
         store.server.ask("DEL", keys("hurt").lock());
         store.server.ask("LPUSH", keys("hurt").lock(), "x");
         store.server.ask("LPUSH", keys("fenced").fence(), "x");
@@ -201,10 +201,10 @@ class ScriptsTest {
                 .hasMessageContaining("choose another prefix");
         assertThatThrownBy(() -> backend.acquire(claim("fenced"), Duration.ZERO))
                 .hasMessageContaining("choose another prefix");
-        assertThatThrownBy(() -> backend.release(hurt.claim())).isInstanceOf(LockStoreException.class);
+        assertThatThrownBy(() -> backend.release(damaged.claim())).isInstanceOf(LockStoreException.class);
         // A lease whose key has the wrong type stays unknown, and the others are still renewed.
-        Renewal renewal = backend.renew(List.of(hurt, well));
-        assertThat(renewal.live()).extracting(Grant::claim).containsExactly(well.claim());
+        Renewal renewal = backend.renew(List.of(damaged, intact));
+        assertThat(renewal.live()).extracting(Grant::claim).containsExactly(intact.claim());
         assertThat(renewal.ended()).isEmpty();
         assertThat(store.server.ask("LLEN", keys("hurt").lock())).isEqualTo(1L);
     }
@@ -235,7 +235,7 @@ class ScriptsTest {
 
     /** The right owner with the wrong token can neither renew nor hand over the claim. */
     @Test
-    void aClaimIsItsOwnerAndItsToken() throws InterruptedException {
+    void ownerAndTokenMustBothMatch() throws InterruptedException {
         Grant grant = acquire(claim("a"));
         Grant forged = grant.claim().granted(grant.lease(), grant.token() + 1, grant.since());
         assertThat(backend.renew(List.of(forged)).ended()).containsExactly(forged);
@@ -285,7 +285,7 @@ class ScriptsTest {
      * one lease.
      */
     @Test
-    void aLeaseIsNeverLongerThanItself() throws InterruptedException {
+    void excessiveExpiryIsCutToOneLease() throws InterruptedException {
         for (boolean persisted : List.of(true, false)) {
             Grant grant = acquire(claim("a"));
             if (persisted) {
@@ -353,7 +353,7 @@ class ScriptsTest {
     }
 
     @Test
-    void theLongestLeaseAndTheShortest() throws InterruptedException {
+    void leasesAreRoundedAndLimited() throws InterruptedException {
         Grant year = acquire(claim("year", Duration.ofDays(365)));
         assertThat(ttl(keys("year").lock())).isGreaterThan(Duration.ofDays(364).toMillis());
         assertThat(backend.renew(List.of(year)).live()).hasSize(1);
@@ -370,7 +370,7 @@ class ScriptsTest {
     }
 
     @Test
-    void aVeryLongPatienceIsForEver() throws InterruptedException {
+    void extremePatienceValuesAreAccepted() throws InterruptedException {
         assertThat(backend.acquire(claim("a"), Duration.ofSeconds(Long.MAX_VALUE))
                         .grant())
                 .isPresent();
@@ -378,7 +378,7 @@ class ScriptsTest {
     }
 
     @Test
-    void holderIsForPeople() throws InterruptedException {
+    void holderReportsOwnerTokenAndRemainingLease() throws InterruptedException {
         assertThat(backend.holder("a")).isEmpty();
         Grant grant = acquire(claim("a"));
         Holder holder = backend.holder("a").orElseThrow();
@@ -389,7 +389,7 @@ class ScriptsTest {
 
     /** Using many names in turn leaves the client with only one connection. */
     @Test
-    void nothingOfANameStaysInTheClient() throws Exception {
+    void manyNamesUseOneConnection() throws Exception {
         for (int i = 0; i < 2000; i++) {
             Grant grant = acquire(claim("name-" + i));
             backend.release(grant.claim());
@@ -399,7 +399,7 @@ class ScriptsTest {
     }
 
     @Test
-    void connectionsAreAsManyAsCallsAtATime() throws Exception {
+    void concurrentCallsUseALimitedNumberOfConnections() throws Exception {
         RedisBackend many = store.connect(Duration.ofSeconds(30), Map.of());
         List<Thread> threads = new ArrayList<>();
         List<Throwable> failures = Collections.synchronizedList(new ArrayList<>());

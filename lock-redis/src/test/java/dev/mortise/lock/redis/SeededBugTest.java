@@ -26,7 +26,7 @@ class SeededBugTest {
     private static final String OWNER = "owner == ARGV[1]";
 
     @Test
-    void aReleaseWithoutItsOwner() throws Exception {
+    void kitFindsAReleaseThatIgnoresTheOwner() throws Exception {
         Seeds.assertFound(() -> LockTck.broken(new Careless(new RedisStore()), "1.1", "2.1", "2.5")
                 .keySet());
     }

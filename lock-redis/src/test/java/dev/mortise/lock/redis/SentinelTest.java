@@ -66,7 +66,7 @@ class SentinelTest {
         return e.getMessage();
     }
 
-    private static void everything(LockBackend backend) throws Exception {
+    private static void runAllOperations(LockBackend backend) throws Exception {
         Grant held = acquire(backend, "e");
         CompletableFuture<Attempt> wait = RedisStore.waiting(backend, "e");
         assertThat(backend.renew(List.of(held)).live()).hasSize(1);
@@ -81,18 +81,18 @@ class SentinelTest {
     /** Runs several cases against one deployment with three sentinels. The last one kills the master. */
     @Test
     @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
-    void theMasterMayBecomeAnother() throws Exception {
+    void locksWorkThroughAFailover() throws Exception {
         try (RedisSentinels all = new RedisSentinels(3, null, null)) {
             try (LockBackend backend = all.connect()) {
-                everything(backend);
+                runAllOperations(backend);
             }
-            whatCannotBeFoundIsSaid(all);
+            discoveryFailuresAreReported(all);
             someSentinelsMayBeDown(all);
             aMasterIsKilled(all);
         }
     }
 
-    private static void whatCannotBeFoundIsSaid(RedisSentinels all) {
+    private static void discoveryFailuresAreReported(RedisSentinels all) {
         String uri = all.uri().orElseThrow();
         String sentinel = "127.0.0.1:" + all.sentinels.get(0).port();
         assertThat(refusal(uri.replace(RedisSentinels.MASTER, "othermaster"), Map.of()))
@@ -118,7 +118,7 @@ class SentinelTest {
             String uri = "redis+sentinel://127.0.0.1:" + Ports.free() + ",127.0.0.1:" + hole.port() + ",127.0.0.1:"
                     + all.sentinels.get(2).port() + "/" + RedisSentinels.MASTER;
             try (LockBackend backend = RedisSentinels.connect(uri, Map.of())) {
-                everything(backend);
+                runAllOperations(backend);
             }
         }
     }
@@ -184,7 +184,7 @@ class SentinelTest {
             old.start();
             await().atMost(Duration.ofSeconds(60))
                     .until(() -> ((List<?>) old.ask("ROLE")).get(0).equals("slave"));
-            everything(backend);
+            runAllOperations(backend);
             assertThat(backend.renew(List.of(again)).live()).hasSize(1);
         }
     }
@@ -221,7 +221,7 @@ class SentinelTest {
      * Points the sentinel to another master without publishing {@code +switch-master}, as if the client had missed that
      * message.
      */
-    private static void silentlyName(RedisServer sentinel, RedisServer master) {
+    private static void switchMasterSilently(RedisServer sentinel, RedisServer master) {
         sentinel.ask("SENTINEL", "REMOVE", "mymaster");
         sentinel.ask("SENTINEL", "MONITOR", "mymaster", "127.0.0.1", String.valueOf(master.port()), "1");
     }
@@ -237,7 +237,7 @@ class SentinelTest {
                 .equals(1L);
     }
 
-    /** The former master accepts writes for another ten seconds, and must get none. */
+    /** The former master accepts writes for another ten seconds, but the client must not send it any. */
     @Test
     void aPlannedFailoverGrantsNoLockTwice() throws Exception {
         try (RedisSentinels all = new RedisSentinels(1, null, null);
@@ -267,7 +267,7 @@ class SentinelTest {
 
     /** Even without a notification, a call that the demoted master refuses finds the new master. */
     @Test
-    void aDemotedMasterIsLeft() throws Exception {
+    void clientLeavesADemotedMaster() throws Exception {
         try (RedisServer first = new RedisServer("--repl-diskless-sync-delay", "0");
                 RedisServer second = new RedisServer("--replicaof", "127.0.0.1 " + first.port());
                 RedisServer sentinel = sentinelOf(first);
@@ -282,7 +282,7 @@ class SentinelTest {
                 RedisServer old = i == 0 ? first : second;
                 RedisServer next = i == 0 ? second : first;
                 next.ask("REPLICAOF", "NO", "ONE");
-                silentlyName(sentinel, next);
+                switchMasterSilently(sentinel, next);
                 old.ask("REPLICAOF", "127.0.0.1", String.valueOf(next.port()));
                 assertThat(backend.renew(held.subList(0, 1)).live()).hasSize(1);
                 assertThat(holds(next, acquire(backend, "new-" + i).name())).isTrue();
@@ -319,14 +319,14 @@ class SentinelTest {
                     },
                     RedisStore::inAThread);
             await().during(Duration.ofMillis(500)).until(() -> !found.isDone());
-            silentlyName(sentinel, second);
+            switchMasterSilently(sentinel, second);
             assertThat(found.get(20, TimeUnit.SECONDS)).isTrue();
             assertThat(holds(second, acquire(backend, "a").name())).isTrue();
         }
     }
 
     @Test
-    void aServerThatSaysItIsNoMasterIsNotTaken() throws Exception {
+    void replicaIsNotAcceptedAsMaster() throws Exception {
         try (RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + Ports.free());
                 RedisServer sentinel = sentinelOf(replica)) {
             LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> connect(sentinel));
@@ -353,12 +353,12 @@ class SentinelTest {
     /** The servers and the sentinels have different passwords. */
     @Test
     @Slow("login configuration")
-    void passwordsAreForServersAndForSentinels() throws Exception {
+    void serversAndSentinelsHaveSeparatePasswords() throws Exception {
         try (RedisSentinels all = new RedisSentinels(1, "for-servers", "for-sentinels")) {
             String uri = all.uri().orElseThrow();
             try (LockBackend backend = RedisSentinels.connect(
                     uri, Map.of("password", "for-servers", "sentinel-password", "for-sentinels"))) {
-                everything(backend);
+                runAllOperations(backend);
                 assertThat(backend.toString()).doesNotContain("for-servers", "for-sentinels");
             }
             // Use the minimal permissions at both. Without permission to subscribe, Jedis polls the sentinel.
@@ -376,7 +376,7 @@ class SentinelTest {
                     "sentinel-password",
                     "at-sentinels");
             try (LockBackend backend = RedisSentinels.connect(uri, least)) {
-                everything(backend);
+                runAllOperations(backend);
             }
             RedisServer sentinel = all.sentinels.get(0);
             sentinel.ask("ACL", "SETUSER", "asker", "+subscribe", "&+switch-master");

@@ -62,7 +62,7 @@ class SurvivalTest {
     }
 
     @Test
-    void anOldSnapshotIsNoMatterForTokens() throws InterruptedException {
+    void tokensGrowAfterARestartFromAnOldSnapshot() throws InterruptedException {
         try (RedisServer server = new RedisServer("--save", "3600 100000");
                 RedisBackend backend = connect(server)) {
             backend.release(acquire(backend).claim());
@@ -98,7 +98,7 @@ class SurvivalTest {
 
     /** A lease expires by the server's wall clock, so the server's downtime counts. */
     @Test
-    void aLeaseGoesOnWhileTheServerIsDown() throws Exception {
+    void leaseExpiresWhileTheServerIsDown() throws Exception {
         try (RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always");
                 RedisBackend backend = connect(server)) {
             Claim claim = ScriptsTest.claim("a", Duration.ofMillis(500));
@@ -117,16 +117,16 @@ class SurvivalTest {
     @Test
     void tokensGrowAcrossThePromotionOfAStaleReplica() throws Exception {
         try (RedisServer master = new RedisServer();
-                TcpProxy link = new TcpProxy(master.port());
-                RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + link.port());
+                TcpProxy replication = new TcpProxy(master.port());
+                RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + replication.port());
                 RedisBackend before = connect(master)) {
-            backToBack(replica);
+            awaitReplication(replica);
             Grant first = acquire(before);
             before.release(first.claim());
             await().until(() ->
                     replica.ask("GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()) != null);
             // The replica receives no further writes.
-            link.replies(TcpProxy.Mode.DROP);
+            replication.replies(TcpProxy.Mode.DROP);
             Grant second = acquire(before);
             replica.ask("REPLICAOF", "NO", "ONE");
             try (RedisBackend after = connect(replica)) {
@@ -142,18 +142,18 @@ class SurvivalTest {
         }
     }
 
-    private static void backToBack(RedisServer replica) {
+    private static void awaitReplication(RedisServer replica) {
         await().atMost(Duration.ofSeconds(30))
                 .until(() ->
                         replica.info("replication").get("master_link_status").equals("up"));
     }
 
     @Test
-    void whoAsksForReplicasGetsThem() throws Exception {
+    void replicasOptionRequiresAcknowledgements() throws Exception {
         try (RedisServer master = new RedisServer();
-                TcpProxy link = new TcpProxy(master.port());
-                RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + link.port())) {
-            backToBack(replica);
+                TcpProxy replication = new TcpProxy(master.port());
+                RedisServer replica = new RedisServer("--replicaof", "127.0.0.1 " + replication.port())) {
+            awaitReplication(replica);
             assertThatThrownBy(
                             () -> RedisStore.connect(master.port(), RedisStore.CALL_TIMEOUT, Map.of("replicas", "2")))
                     .isInstanceOf(LockStoreException.class)
@@ -167,7 +167,7 @@ class SurvivalTest {
                 Grant heir = backend.adopt(grant, ScriptsTest.claim("a")).orElseThrow();
                 assertThat((String) replica.ask("GET", lock)).endsWith(heir.owner());
                 // A replica that receives no writes acknowledges none.
-                link.replies(TcpProxy.Mode.HOLD);
+                replication.replies(TcpProxy.Mode.HOLD);
                 assertThatThrownBy(() -> backend.renew(List.of(heir))).isInstanceOf(LockStoreException.class);
                 assertThat(backend.release(heir.claim())).isTrue();
                 LockStoreException few = (LockStoreException) catchThrowable(() -> acquire(backend));
@@ -183,14 +183,14 @@ class SurvivalTest {
                     assertThat(other.release(held.claim())).isTrue();
                 }
                 // The retry of a mark must wait for the replicas too.
-                Claim marker = ScriptsTest.claim("a");
+                Claim advancer = ScriptsTest.claim("a");
                 for (int i = 0; i < 2; i++) {
-                    assertThatThrownBy(() -> backend.advance(marker, 0, 5))
+                    assertThatThrownBy(() -> backend.advance(advancer, 0, 5))
                             .hasMessageContaining("replicas acknowledged the mark");
                 }
-                link.heal();
+                replication.heal();
                 await().atMost(Duration.ofSeconds(30)).ignoreExceptions().until(() -> acquire(backend) != null);
-                assertThat(backend.advance(marker, 0, 5)).isEmpty();
+                assertThat(backend.advance(advancer, 0, 5)).isEmpty();
             }
         }
     }

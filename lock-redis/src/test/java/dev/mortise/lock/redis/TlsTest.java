@@ -67,7 +67,7 @@ class TlsTest extends TlsSuite {
     }
 
     @Test
-    void aWrongPasswordOverTlsIsThat() {
+    void wrongPasswordOverTlsIsReported() {
         refusalAt("rediss://localhost:" + port, "trust", ca(), "password", "wrong")
                 .contains("WRONGPASS", "user and password");
         refusalAt("rediss://localhost:" + port, "trust", ca()).contains("NOAUTH", "user and password");

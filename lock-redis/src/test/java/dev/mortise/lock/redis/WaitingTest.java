@@ -143,16 +143,16 @@ class WaitingTest {
     }
 
     @Test
-    void aReleaseWakes() throws Exception {
+    void releaseWakesAWaiter() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         holder.release(held.claim());
         assertThat(granted(wait).token()).isGreaterThan(held.token());
     }
 
     @Test
-    void whoDoesNotWaitSubscribesToNothing() throws Exception {
+    void callerThatDoesNotWaitNeverSubscribes() throws Exception {
         Grant held = hold("a");
         for (int i = 0; i < 10; i++) {
             assertThat(waiter.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant())
@@ -196,7 +196,7 @@ class WaitingTest {
      * Waits for the held lock until the client has a subscription. On a busy machine, one short wait may end too soon
      * for that.
      */
-    private void waitInVain(String name) throws InterruptedException {
+    private void waitUntilSubscribed(String name) throws InterruptedException {
         do {
             assertThat(waiter.acquire(ScriptsTest.claim(name), Duration.ofMillis(300))
                             .grant())
@@ -206,9 +206,9 @@ class WaitingTest {
 
     @Test
     @RealTime
-    void theConnectionIsGivenUpWhenNobodyWaits() throws Exception {
+    void subscriptionClosesAfterTheLastWaiter() throws Exception {
         Grant held = hold("a");
-        waitInVain("a");
+        waitUntilSubscribed("a");
         assertThat(subscribers()).isEqualTo(1);
         await().atMost(Duration.ofSeconds(30)).until(() -> channels().isEmpty() && subscribers() == 0);
         // The next waiter subscribes again.
@@ -219,9 +219,9 @@ class WaitingTest {
     }
 
     @Test
-    void aKeptSubscriptionSavesTheSecondQuestion() throws Exception {
+    void existingSubscriptionSavesTheSecondRequest() throws Exception {
         Grant held = hold("a");
-        waitInVain("a");
+        waitUntilSubscribed("a");
         store.server.ask("CONFIG", "RESETSTAT");
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> tries() == 1);
@@ -259,7 +259,7 @@ class WaitingTest {
     }
 
     @Test
-    void aBrokenConnectionWakesAndComesBack() throws Exception {
+    void brokenConnectionWakesWaitersAndIsRestored() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1);
@@ -305,7 +305,7 @@ class WaitingTest {
         hold("deleted", Duration.ofMinutes(5));
         Grant released = hold("released", Duration.ofMinutes(5));
         List<Future<Attempt>> waits = List.of(wait("deleted", LONG), wait("released", LONG));
-        await().until(() -> line("deleted").size() == 1 && line("released").size() == 1);
+        await().until(() -> queue("deleted").size() == 1 && queue("released").size() == 1);
         store.evict("deleted");
         store.server.ask("ACL", "SETUSER", "default", "-publish");
         assertThat(holder.release(released.claim())).isTrue();
@@ -351,7 +351,7 @@ class WaitingTest {
     /** While the holder keeps renewing, a waiter sends at most one request per remaining lease. */
     @Test
     @Slow("request counts over several leases")
-    void atMostOnePollForEachRestOfALease() throws Exception {
+    void waiterPollsOncePerRemainingLease() throws Exception {
         usePollingWaiter();
         Grant held = hold("a", Duration.ofSeconds(1));
         Future<Attempt> wait = wait("a", LONG);
@@ -373,7 +373,7 @@ class WaitingTest {
     }
 
     @Test
-    void anEndedLeaseWakes() throws Exception {
+    void expiredLeaseWakesAWaiter() throws Exception {
         Grant held = hold("a", Duration.ofMillis(700));
         assertThat(granted(wait("a", LONG)).token()).isGreaterThan(held.token());
     }
@@ -413,9 +413,9 @@ class WaitingTest {
         hold("a");
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         waiter.close();
-        assertThat(line("a")).isEmpty();
+        assertThat(queue("a")).isEmpty();
         assertThatThrownBy(() -> wait.get(10, TimeUnit.SECONDS)).hasRootCauseInstanceOf(LockStoreException.class);
         await().until(() -> subscribers() == 0);
         assertThatThrownBy(() -> waiter.acquire(ScriptsTest.claim("a"), LONG))
@@ -434,7 +434,7 @@ class WaitingTest {
         useShortCallTimeout();
         Grant held = hold("a", Duration.ofMinutes(5));
         Future<Attempt> wait = wait("a", Duration.ofMinutes(5));
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         // Only replies are dropped, so that the server sees the client close the connection.
         store.network.replies(TcpProxy.Mode.DROP);
         holder.release(held.claim());
@@ -452,7 +452,7 @@ class WaitingTest {
     /** For a user who may not subscribe, the backend returns at once with a short pause, so that the engine polls. */
     @Test
     @RealTime
-    void whoMayNotSubscribeIsToldToComeBack() throws Exception {
+    void acquireReturnsEarlyIfSubscribeIsForbidden() throws Exception {
         store.server.ask("ACL", "SETUSER", "poor", "on", ">secret", "~mortise:*", "+@all", "resetchannels");
         try (RedisBackend poor = RedisStore.connect(
                 store.server.port(), RedisStore.CALL_TIMEOUT, Map.of("user", "poor", "password", "secret"))) {
@@ -474,7 +474,7 @@ class WaitingTest {
     }
 
     /** Returns the lock's queue. Each entry is {@code owner client:request:lease:since}. */
-    private List<String> line(String name) {
+    private List<String> queue(String name) {
         return String.valueOf(store.server.ask("GET", key(name)))
                 .lines()
                 .skip(1)
@@ -497,16 +497,16 @@ class WaitingTest {
     @Test
     void aReleaseGivesTheLockToTheNext() throws Exception {
         Grant held = hold("a");
-        waitInVain("a");
-        long asked = System.nanoTime();
+        waitUntilSubscribed("a");
+        long requested = System.nanoTime();
         Future<Attempt> wait = wait("a", LONG);
-        await().pollInterval(Duration.ofMillis(1)).until(() -> line("a").size() == 1);
+        await().pollInterval(Duration.ofMillis(1)).until(() -> queue("a").size() == 1);
         assertThat(commandsOf(() -> holder.release(held.claim())))
                 .isEqualTo(Map.of("evalsha", 1L, "get", 1L, "time", 1L, "pubsub|numsub", 1L, "set", 2L, "publish", 1L));
         Grant next = granted(wait);
         assertThat(tries()).isEqualTo(1);
         assertThat(next.token()).isGreaterThan(held.token());
-        assertThat(next.since()).isBetween(asked, System.nanoTime());
+        assertThat(next.since()).isBetween(requested, System.nanoTime());
         assertThat(store.server.ask("GET", key("a"))).isEqualTo("1:30000:" + next.token() + ":" + next.owner());
         assertThat(store.server.ask(
                         "GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()))
@@ -519,7 +519,7 @@ class WaitingTest {
 
     /** Waiters are stored after the owner in the lock's value, and get the lock in that order. */
     @Test
-    void whoWaitsStandsInLine() throws Exception {
+    void waitersGetTheLockInQueueOrder() throws Exception {
         Grant held = hold("a");
         List<RedisBackend> clients = new ArrayList<>();
         List<Future<Long>> waits = new ArrayList<>();
@@ -534,13 +534,13 @@ class WaitingTest {
                     return grant.token();
                 }));
                 int now = i;
-                await().until(() -> line("a").size() == now);
+                await().until(() -> queue("a").size() == now);
             }
-            assertThat(line("a")).allMatch(each -> each.matches("test~\\S+ [0-9a-f]{8}:\\d+:30000:\\d{16}"));
+            assertThat(queue("a")).allMatch(each -> each.matches("test~\\S+ [0-9a-f]{8}:\\d+:30000:\\d{16}"));
             // A renewal and a hand-over keep the queue.
             assertThat(holder.renew(List.of(held)).live()).hasSize(1);
             Grant heir = holder.adopt(held, ScriptsTest.claim("a", LONG)).orElseThrow();
-            assertThat(line("a")).hasSize(3);
+            assertThat(queue("a")).hasSize(3);
             // Make all queue entries recent enough for a hand-off.
             String now = now();
             change("a", value -> value.replaceAll(":\\d{16}(?=\n|$)", ":" + now));
@@ -565,13 +565,13 @@ class WaitingTest {
      * of the lock, and retries.
      */
     @Test
-    void whoAskedLongAgoIsGivenNothing() throws Exception {
+    void staleQueueEntryGetsNoHandOff() throws Exception {
         long now = Long.parseLong(now());
         for (long since : List.of(0L, now - 10_000_000, now + 3_600_000_000L)) {
             String name = "s-" + since;
             Grant held = hold(name);
             Future<Attempt> wait = wait(name, LONG);
-            await().until(() -> line(name).size() == 1);
+            await().until(() -> queue(name).size() == 1);
             change(name, value -> value.replaceAll("\\d+$", String.valueOf(since)));
             assertThat(commandsOf(() -> holder.release(held.claim()))).containsEntry("del", 1L);
             granted(wait);
@@ -584,10 +584,10 @@ class WaitingTest {
      * a short delay.
      */
     @Test
-    void whoIsGoneCostsAMoment() throws Exception {
+    void vanishedWaiterOnlyDelaysTheNext() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         String gone = "\ngone 00000000:1:30000:" + now();
         change("a", value -> value.replaceFirst("\n", gone + "\n"));
         assertThat(holder.release(held.claim())).isTrue();
@@ -600,15 +600,15 @@ class WaitingTest {
      */
     @Test
     @Slow("wake-up latency")
-    void aShorterLeaseIsToldToTheOthers() throws Exception {
+    void waitersAreNotifiedOfAShorterLease() throws Exception {
         for (boolean adopted : List.of(false, true)) {
             String name = "b-" + adopted;
             Grant held = hold(name, Duration.ofMinutes(5));
             Claim brief = ScriptsTest.claim(name, Duration.ofSeconds(2));
             Future<Attempt> first = adopted ? null : wait(() -> brief, LONG);
-            await().until(() -> adopted || line(name).size() == 1);
+            await().until(() -> adopted || queue(name).size() == 1);
             Future<Attempt> second = wait(name, LONG);
-            await().until(() -> line(name).size() == (adopted ? 1 : 2));
+            await().until(() -> queue(name).size() == (adopted ? 1 : 2));
             if (adopted) {
                 assertThat(holder.adopt(held, brief)).isPresent();
             } else {
@@ -624,13 +624,13 @@ class WaitingTest {
     /** A waiter that finds the queue full polls, and gets the lock long before the lease would end. */
     @Test
     @RealTime
-    void aFullLineIsNoEnd() throws Exception {
+    void waiterPollsIfTheQueueIsFull() throws Exception {
         usePollingWaiter();
         hold("a");
         change("a", value -> value + "\nsomebody 00000000:1:30000:0".repeat(150));
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> channels().size() == 1 && tries() >= 5);
-        assertThat(line("a")).hasSize(150);
+        assertThat(queue("a")).hasSize(150);
         store.evict("a");
         granted(wait);
     }
@@ -640,7 +640,7 @@ class WaitingTest {
     @RealTime
     void aReleaseAtTheEndOfPatienceIsNotLost() throws Exception {
         hold("keep");
-        waitInVain("keep");
+        waitUntilSubscribed("keep");
         int given = 0;
         for (int i = 0; i < 100; i++) {
             String name = "p-" + i % 2;
@@ -665,10 +665,10 @@ class WaitingTest {
 
     /** The hand-off notification is lost. The waiter's next request returns the grant, with the same token. */
     @Test
-    void whoDoesNotHearThatHeWasGivenItFindsOut() throws Exception {
+    void lostHandOffNotificationIsRecoveredByARetry() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         String now = now();
         change("a", value -> value.replaceAll("\\d+$", now));
         store.network.replies(TcpProxy.Mode.DROP);
@@ -683,20 +683,20 @@ class WaitingTest {
 
     /** A message that is malformed, or names an earlier request or another owner, grants nothing. */
     @Test
-    void anotherQuestionsAnswerIsNoGrant() throws Exception {
+    void notificationForAnotherRequestIsIgnored() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         Matcher words =
-                Pattern.compile("(\\S+) (\\w+):(\\d+):.*").matcher(line("a").get(0));
+                Pattern.compile("(\\S+) (\\w+):(\\d+):.*").matcher(queue("a").get(0));
         assertThat(words.matches()).isTrue();
-        long question = Long.parseLong(words.group(3));
+        long request = Long.parseLong(words.group(3));
         for (String message : List.of(
                 "",
                 "x",
-                (question - 1) + " 17 " + words.group(1),
-                question + " 17 " + words.group(1) + "x",
-                question + " 99999999999999999999 " + words.group(1))) {
+                (request - 1) + " 17 " + words.group(1),
+                request + " 17 " + words.group(1) + "x",
+                request + " 99999999999999999999 " + words.group(1))) {
             assertThat(store.server.ask("PUBLISH", "mortise:to:" + words.group(2), message))
                     .isEqualTo(1L);
         }
@@ -709,7 +709,7 @@ class WaitingTest {
      * waiter has subscribed meanwhile.
      */
     @Test
-    void whoJoinsASubscriptionThatCameMeanwhileAsksAgain() throws Exception {
+    void waiterRetriesIfTheSubscriptionBeganAfterItsRequest() throws Exception {
         for (int i = 0; i < 30; i++) {
             String name = "j-" + i;
             Grant held = hold(name);
@@ -718,7 +718,7 @@ class WaitingTest {
                 waits.add(threads.submit(
                         () -> waiter.release(granted(wait(name, LONG)).claim())));
             }
-            await(name).until(() -> line(name).size() == waits.size());
+            await(name).until(() -> queue(name).size() == waits.size());
             holder.release(held.claim());
             for (Future<Boolean> each : waits) {
                 assertThat(each.get(20, TimeUnit.SECONDS)).isTrue();
@@ -728,17 +728,17 @@ class WaitingTest {
 
     /** Another client releases a queued owner. That owner gets no hand-off, and cannot join the queue again. */
     @Test
-    void whoIsReleasedStandsNoMoreInLine() throws Exception {
+    void releasedOwnerLeavesTheQueue() throws Exception {
         Grant held = hold("a");
         Claim claim = ScriptsTest.claim("a");
         Future<Attempt> wait = wait(() -> claim, LONG);
         Future<Attempt> other = wait("a", LONG);
-        await().until(() -> line("a").size() == 2);
+        await().until(() -> queue("a").size() == 2);
         assertThat(holder.release(claim)).isFalse();
-        assertThat(line("a")).hasSize(1).noneMatch(each -> each.startsWith(claim.owner()));
+        assertThat(queue("a")).hasSize(1).noneMatch(each -> each.startsWith(claim.owner()));
         store.server.ask("PUBLISH", StoredLayout.of(StoredLayout.PREFIX, "a").channel(), "");
         assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS)).hasMessageContaining("already released");
-        assertThat(line("a")).hasSize(1);
+        assertThat(queue("a")).hasSize(1);
         assertThat(holder.release(held.claim())).isTrue();
         granted(other);
     }
@@ -746,10 +746,10 @@ class WaitingTest {
     /** A request to join the queue arrives after its owner's release. */
     @Test
     @RealTime
-    void aLateQuestionStandsInNoLine() throws Exception {
+    void lateRequestDoesNotJoinTheQueue() throws Exception {
         useShortCallTimeout();
         Grant held = hold("a");
-        waitInVain("a");
+        waitUntilSubscribed("a");
         Claim claim = ScriptsTest.claim("a");
         store.network.requests(TcpProxy.Mode.HOLD);
         assertThatThrownBy(() -> waiter.acquire(claim, LONG)).isInstanceOf(LockStoreException.class);
@@ -757,7 +757,7 @@ class WaitingTest {
         long before = tries();
         store.network.heal();
         await().until(() -> tries() > before);
-        assertThat(line("a")).isEmpty();
+        assertThat(queue("a")).isEmpty();
         assertThat(holder.renew(List.of(held)).live()).hasSize(1);
     }
 
@@ -767,12 +767,12 @@ class WaitingTest {
      */
     @Test
     @RealTime
-    void aLateQuestionOfWhoWasGivenItTakesNothing() throws Exception {
+    void lateRequestAfterAHandOffTakesNothing() throws Exception {
         useShortCallTimeout();
         Grant held = hold("a");
         Claim claim = ScriptsTest.claim("a");
         Future<Attempt> wait = wait(() -> claim, LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         store.network.requests(TcpProxy.Mode.DROP);
         store.server.ask("PUBLISH", StoredLayout.of(StoredLayout.PREFIX, "a").channel(), "");
         assertThatThrownBy(() -> wait.get(20, TimeUnit.SECONDS))
@@ -792,10 +792,10 @@ class WaitingTest {
 
     /** A server with no memory for a hand-off still releases the lock. */
     @Test
-    void aFullServerLetsGo() throws Exception {
+    void serverThatIsOutOfMemoryStillReleases() throws Exception {
         Grant held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         String now = now();
         change("a", value -> value.replaceAll("\\d+$", now));
         store.server.ask("CONFIG", "SET", "maxmemory", "1");
@@ -814,7 +814,7 @@ class WaitingTest {
      * behind, even without the engine's release.
      */
     @Test
-    void anInterruptOfWhoIsGivenItLeavesNothing() throws Exception {
+    void interruptDuringAHandOffLeavesNothing() throws Exception {
         for (int i = 0; i < 60; i++) {
             String name = "i-" + i;
             Grant held = hold(name);
@@ -828,7 +828,7 @@ class WaitingTest {
                 }
             });
             thread.start();
-            await().pollInterval(Duration.ofMillis(1)).until(() -> line(name).size() == 1);
+            await().pollInterval(Duration.ofMillis(1)).until(() -> queue(name).size() == 1);
             Future<Boolean> release = threads.submit(() -> holder.release(held.claim()));
             long moment = System.nanoTime() + i * 20_000L;
             while (System.nanoTime() - moment < 0) {
@@ -856,14 +856,14 @@ class WaitingTest {
 
     /** Without a head start for the others, the releasing client would win every time that the lock is freed. */
     @Test
-    void whoReleasesLetsOthersFirst() throws Exception {
+    void releasingClientGivesOthersAHeadStart() throws Exception {
         usePollingWaiter();
         Grant held = hold("a");
         assertThat(holder.release(held.claim())).isTrue();
         assertThat(holder.letsOthersFirst("a")).isFalse();
         held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
-        await().until(() -> line("a").size() == 1);
+        await().until(() -> queue("a").size() == 1);
         change("a", value -> value.replaceAll("\\d+$", "0"));
         assertThat(holder.release(held.claim())).isTrue();
         assertThat(holder.letsOthersFirst("a")).isTrue();
@@ -900,7 +900,7 @@ class WaitingTest {
 
     // ---- Release and acquire in one round trip
 
-    private Attempt passOn(RedisBackend backend, Claim from, Claim to, boolean live) {
+    private Attempt releaseAndAcquire(RedisBackend backend, Claim from, Claim to, boolean live) {
         List<Attempt> passed = new ArrayList<>();
         assertThat(backend.release(from, to, passed::add)).isEqualTo(live);
         return passed.isEmpty() ? null : passed.get(0);
@@ -936,7 +936,7 @@ class WaitingTest {
     }
 
     @Test
-    void aReleaseAsksForTheNextOfItsClient() throws Exception {
+    void releasePipelinesTheNextLocalAcquire() throws Exception {
         try (LockClient client = LockClient.connect("redis://127.0.0.1:" + store.server.port())) {
             Lease first = client.lock("a").acquire();
             List<Future<Long>> waits = new ArrayList<>();
@@ -964,11 +964,12 @@ class WaitingTest {
     }
 
     @Test
-    void whatIsPassedOnIsAGrantLikeAnyOther() throws Exception {
+    void pipelinedAcquireGivesANormalGrant() throws Exception {
         Grant held = hold("a");
         Claim next = ScriptsTest.claim("a");
         long before = System.nanoTime();
-        Grant passed = passOn(holder, held.claim(), next, true).grant().orElseThrow();
+        Grant passed =
+                releaseAndAcquire(holder, held.claim(), next, true).grant().orElseThrow();
         assertThat(passed.claim()).isEqualTo(next);
         assertThat(passed.token()).isGreaterThan(held.token());
         assertThat(passed.since()).isGreaterThanOrEqualTo(before).isLessThan(System.nanoTime());
@@ -980,12 +981,12 @@ class WaitingTest {
 
     /** The lease was lost and another client holds the lock, so the pipelined acquire is refused. */
     @Test
-    void nothingIsPassedOnOfWhatIsLost() throws Exception {
+    void pipelinedAcquireIsRefusedAfterALoss() throws Exception {
         Grant held = hold("a");
         store.evict("a");
         Grant other =
                 waiter.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant().orElseThrow();
-        Attempt attempt = passOn(holder, held.claim(), ScriptsTest.claim("a"), false);
+        Attempt attempt = releaseAndAcquire(holder, held.claim(), ScriptsTest.claim("a"), false);
         assertThat(attempt.grant()).isEmpty();
         assertThat(attempt.rest()).isPresent();
         assertThat(waiter.renew(List.of(other)).live()).hasSize(1);
@@ -993,11 +994,11 @@ class WaitingTest {
 
     /** The released key also stops a pipelined acquire. */
     @Test
-    void nothingIsPassedOnToTheReleased() throws Exception {
+    void pipelinedAcquireOfAReleasedOwnerTakesNothing() throws Exception {
         Grant held = hold("a");
         Claim gone = ScriptsTest.claim("a");
         assertThat(holder.release(gone)).isFalse();
-        assertThat(passOn(holder, held.claim(), gone, true)).isNull();
+        assertThat(releaseAndAcquire(holder, held.claim(), gone, true)).isNull();
         assertThat(waiter.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant())
                 .isPresent();
     }
@@ -1007,38 +1008,39 @@ class WaitingTest {
      * acquire.
      */
     @Test
-    void aServerWithoutScriptsIsNoHindrance() throws Exception {
+    void pipelinedReleaseSurvivesAScriptFlush() throws Exception {
         Grant held = hold("a");
         store.server.ask("SCRIPT", "FLUSH");
-        assertThat(passOn(holder, held.claim(), ScriptsTest.claim("a"), true)).isNull();
+        assertThat(releaseAndAcquire(holder, held.claim(), ScriptsTest.claim("a"), true))
+                .isNull();
         assertThat(waiter.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant())
                 .isPresent();
     }
 
     /** The threads of one client could otherwise pass the lock around forever while other clients wait. */
     @Test
-    void othersWhoWaitComeFirst() throws Exception {
+    void otherClientsComeBeforeTheNextLocalWaiter() throws Exception {
         for (String since : List.of("0", "now")) {
             String name = "o-" + since;
             Grant held = hold(name);
             Future<Attempt> wait = wait(name, LONG);
-            await().until(() -> line(name).size() == 1);
+            await().until(() -> queue(name).size() == 1);
             String stamp = since.equals("now") ? now() : since;
             change(name, value -> value.replaceAll("\\d+$", stamp));
             // The holder does not know yet that another client is waiting.
-            Attempt passed = passOn(holder, held.claim(), ScriptsTest.claim(name), true);
+            Attempt passed = releaseAndAcquire(holder, held.claim(), ScriptsTest.claim(name), true);
             if (since.equals("now")) {
                 assertThat(passed).isNull();
             } else {
                 held = passed.grant().orElseThrow();
-                await().until(() -> line(name).size() == 1);
-                assertThat(passOn(holder, held.claim(), ScriptsTest.claim(name), true))
+                await().until(() -> queue(name).size() == 1);
+                assertThat(releaseAndAcquire(holder, held.claim(), ScriptsTest.claim(name), true))
                         .isNull();
             }
             Grant others = granted(wait);
             assertThat(others.token()).isGreaterThan(held.token());
             // The new holder knows of no other waiters, so it pipelines the acquire.
-            assertThat(passOn(waiter, others.claim(), ScriptsTest.claim(name), true))
+            assertThat(releaseAndAcquire(waiter, others.claim(), ScriptsTest.claim(name), true))
                     .isNotNull();
         }
     }
@@ -1047,13 +1049,13 @@ class WaitingTest {
      * The releasing thread is interrupted. The release and the acquire both succeed, and the interrupt flag stays set.
      */
     @Test
-    void anInterruptStopsNeither() throws Exception {
+    void pipelinedReleaseIgnoresInterrupts() throws Exception {
         Grant held = hold("a");
         Claim next = ScriptsTest.claim("a");
         Thread.currentThread().interrupt();
         Attempt attempt;
         try {
-            attempt = passOn(holder, held.claim(), next, true);
+            attempt = releaseAndAcquire(holder, held.claim(), next, true);
         } finally {
             assertThat(Thread.interrupted()).isTrue();
         }
@@ -1066,7 +1068,7 @@ class WaitingTest {
     /** A lost response leaves both outcomes unknown. Releasing both claims leaves nothing behind. */
     @Test
     @RealTime
-    void aLostAnswerIsOfBoth() throws Exception {
+    void lostResponseLeavesReleaseAndAcquireUnknown() throws Exception {
         useShortCallTimeout();
         Grant held =
                 waiter.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant().orElseThrow();

@@ -84,7 +84,7 @@ public final class ClientConfig implements JedisClientConfig {
     }
 
     /** Sends one request on a new connection. A connection failure is thrown as a {@link ConnectFailure}. */
-    Object ask(HostAndPort server, Protocol.Command command, String... arguments) {
+    Object query(HostAndPort server, Protocol.Command command, String... arguments) {
         try (Connection connection = new Connection(server, this)) {
             connection.sendCommand(command, arguments);
             return connection.getOne();

@@ -177,10 +177,10 @@ public final class Connections implements AutoCloseable {
                 throw Failures.after(e, earlier);
             } catch (JedisRedirectionException e) {
                 retry = servers.isCluster();
-                failure = retry ? Failures.stillRedirected(e) : Failures.answered(e);
+                failure = retry ? Failures.stillRedirected(e) : Failures.errorReply(e);
                 next = Redirect.of(e);
             } catch (JedisDataException e) {
-                failure = Failures.answered(e);
+                failure = Failures.errorReply(e);
                 boolean demoted = Failures.isDemoted(e);
                 if (demoted) {
                     borrowing.distrust(server);

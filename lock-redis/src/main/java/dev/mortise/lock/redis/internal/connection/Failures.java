@@ -64,10 +64,12 @@ public final class Failures {
 
     /** Maps a failure to get a connection. */
     static StoreFailure beforeSending(JedisException error, String server) {
-        return error instanceof JedisDataException reply ? answered(reply) : disconnected(error, false, server);
+        return error instanceof JedisDataException reply ? errorReply(reply) : disconnected(error, false, server);
     }
 
-    /** Adds the first failure of a retried call to its final timeout, which alone would hide the cause. */
+    /**
+     * Adds the first failure of a retried call to its final timeout, because the timeout alone would hide the cause.
+     */
     static StoreFailure after(StoreFailure last, @Nullable StoreFailure first) {
         if (!last.isUnavailable()
                 || first == null
@@ -97,7 +99,7 @@ public final class Failures {
     }
 
     /** Maps an error reply. */
-    public static StoreFailure answered(JedisDataException error) {
+    public static StoreFailure errorReply(JedisDataException error) {
         String what = String.valueOf(error.getMessage());
         if (what.startsWith("DENIED")) {
             return new StoreFailure(

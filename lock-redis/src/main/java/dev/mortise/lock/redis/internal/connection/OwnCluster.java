@@ -87,7 +87,7 @@ public final class OwnCluster implements Servers {
     }
 
     private SlotMap readFrom(HostAndPort seed) {
-        SlotMap map = new SlotMap(seed, (List<?>) seedConfig.ask(seed, Protocol.Command.CLUSTER, "SLOTS"));
+        SlotMap map = new SlotMap(seed, (List<?>) seedConfig.query(seed, Protocol.Command.CLUSTER, "SLOTS"));
         ClusterServers known = jedis;
         if (map.masters().isEmpty()) {
             throw new ConnectFailure(

@@ -9,14 +9,14 @@ import java.util.List;
 public final class Replies {
     private Replies() {}
 
-    public static long token(Object answer, String tried) throws StoreFailure {
-        if (answer instanceof byte[] text) {
+    public static long token(Object response, String tried) throws StoreFailure {
+        if (response instanceof byte[] text) {
             return Long.parseLong(text(text));
         }
-        String what = answer instanceof List<?> list && !list.isEmpty() ? text(list.get(0)) : "";
+        String what = response instanceof List<?> list && !list.isEmpty() ? text(list.get(0)) : "";
         throw switch (what) {
             case "released" -> StoreFailure.alreadyReleased();
-            case "format" -> otherFormat(text(((List<?>) answer).get(1)));
+            case "format" -> otherFormat(text(((List<?>) response).get(1)));
             default ->
                 new StoreFailure(
                         "invalid response to " + tried, "check that the address is that of a Redis server", true, null);

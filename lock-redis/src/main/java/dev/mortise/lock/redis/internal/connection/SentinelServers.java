@@ -72,7 +72,7 @@ public final class SentinelServers implements Servers {
     private HostAndPort masterNamedBy(HostAndPort sentinel) {
         Object reply;
         try {
-            reply = sentinelConfig.ask(sentinel, Protocol.Command.SENTINEL, "get-master-addr-by-name", name);
+            reply = sentinelConfig.query(sentinel, Protocol.Command.SENTINEL, "get-master-addr-by-name", name);
         } catch (JedisDataException e) {
             String advice = switch (Failures.code(e)) {
                 case "NOAUTH", "WRONGPASS" -> "set the options sentinel-user and sentinel-password";
@@ -95,7 +95,7 @@ public final class SentinelServers implements Servers {
     /** Checks the server's role, because a sentinel that lags behind a failover names the former master. */
     private HostAndPort requireMaster(HostAndPort named) {
         try {
-            Object reply = masterConfig.forSeeds(sentinels.inOrder().size()).ask(named, Protocol.Command.ROLE);
+            Object reply = masterConfig.forSeeds(sentinels.inOrder().size()).query(named, Protocol.Command.ROLE);
             if (reply instanceof List<?> role && Replies.text(role.get(0)).equals("master")) {
                 return named;
             }
@@ -103,7 +103,7 @@ public final class SentinelServers implements Servers {
             if (Failures.code(e).equals("NOPERM") || Failures.isUnknownCommand(e)) {
                 return named;
             }
-            StoreFailure failure = Failures.answered(e);
+            StoreFailure failure = Failures.errorReply(e);
             throw new ConnectFailure(new StoreFailure(
                     failure.kind(),
                     "the sentinels report " + named + ": " + e.getMessage(),

@@ -27,7 +27,7 @@ public final class Subscriber {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
     /** How long a connection with waiters may receive nothing before it is checked, in nanoseconds. */
-    private static final long SILENCE = TimeUnit.SECONDS.toNanos(10);
+    private static final long IDLE_CHECK = TimeUnit.SECONDS.toNanos(10);
 
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(40);
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
@@ -48,7 +48,7 @@ public final class Subscriber {
     private @Nullable Session session;
 
     /** Whether the server's refusal to subscribe was logged. */
-    private volatile boolean told;
+    private volatile boolean refusalLogged;
 
     public Subscriber(Connections servers, Waiters waiters, long callTimeout) {
         this.servers = servers;
@@ -82,8 +82,8 @@ public final class Subscriber {
     private final class Session extends JedisPubSub {
         private final TimedConnection connection;
         private volatile boolean open;
-        private int unanswered;
-        private long heard = System.nanoTime();
+        private int outstanding;
+        private long lastReceived = System.nanoTime();
 
         Session(TimedConnection connection) {
             this.connection = connection;
@@ -94,16 +94,16 @@ public final class Subscriber {
          * the mutex.
          */
         private void expect(int responses) {
-            if (unanswered == 0 && responses > 0) {
+            if (outstanding == 0 && responses > 0) {
                 connection.arm(System.nanoTime() + callTimeout);
             }
-            unanswered += responses;
+            outstanding += responses;
         }
 
         /** Counts one response. Requires the mutex. */
-        private void answered() {
-            heard = System.nanoTime();
-            if (unanswered > 0 && --unanswered == 0) {
+        private void onResponse() {
+            lastReceived = System.nanoTime();
+            if (outstanding > 0 && --outstanding == 0) {
                 connection.disarm();
             }
         }
@@ -116,7 +116,7 @@ public final class Subscriber {
             open = true;
             mutex.lock();
             try {
-                answered();
+                onResponse();
                 if (session == this) {
                     waiters.onSubscribed(channel);
                 }
@@ -133,7 +133,7 @@ public final class Subscriber {
         public void onUnsubscribe(String channel, int count) {
             mutex.lock();
             try {
-                answered();
+                onResponse();
             } finally {
                 mutex.unlock();
             }
@@ -143,7 +143,7 @@ public final class Subscriber {
         public void onMessage(String channel, String message) {
             mutex.lock();
             try {
-                heard = System.nanoTime();
+                lastReceived = System.nanoTime();
                 waiters.onMessage(channel, message);
             } finally {
                 mutex.unlock();
@@ -198,8 +198,8 @@ public final class Subscriber {
             try {
                 worked = listen();
             } catch (RuntimeException | StoreFailure | InterruptedException e) {
-                boolean refused = e instanceof JedisDataException && !told;
-                told |= refused;
+                boolean refused = e instanceof JedisDataException && !refusalLogged;
+                refusalLogged |= refused;
                 LOG.log(
                         refused ? Level.WARNING : Level.DEBUG,
                         "waiters cannot be notified of releases (" + e.getMessage()
@@ -230,14 +230,14 @@ public final class Subscriber {
      * subscribe.
      */
     private boolean listen() throws StoreFailure, InterruptedException {
-        Session made = null;
+        Session created = null;
         boolean worked = false;
         try {
             TimedConnection connection;
             try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
                 connection = servers.borrowAny(wait);
             }
-            made = new Session(connection);
+            created = new Session(connection);
             String[] channels;
             mutex.lock();
             try {
@@ -245,19 +245,19 @@ public final class Subscriber {
                     worked = true;
                     return true;
                 }
-                session = made;
+                session = created;
                 List<String> all = new ArrayList<>(List.of(waiters.ownChannel));
                 all.addAll(waiters.takeNewChannels());
-                made.expect(all.size());
+                created.expect(all.size());
                 channels = all.toArray(String[]::new);
             } finally {
                 mutex.unlock();
             }
-            made.proceed(connection.jedis(), channels);
+            created.proceed(connection.jedis(), channels);
             worked = true;
             return true;
         } catch (JedisException e) {
-            if (made != null && made.open) {
+            if (created != null && created.open) {
                 LOG.log(Level.DEBUG, "the connection for release notifications broke", e);
                 worked = true;
                 return true;
@@ -271,9 +271,9 @@ public final class Subscriber {
             } finally {
                 mutex.unlock();
             }
-            if (made != null) {
-                made.connection.kill();
-                servers.giveBack(made.connection);
+            if (created != null) {
+                created.connection.kill();
+                servers.giveBack(created.connection);
             }
         }
     }
@@ -337,7 +337,7 @@ public final class Subscriber {
             if (waiters.hasIdleChannels(now)) {
                 return this::send;
             }
-            if (current.unanswered == 0 && now - current.heard > SILENCE) {
+            if (current.outstanding == 0 && now - current.lastReceived > IDLE_CHECK) {
                 // A repeated SUBSCRIBE changes nothing, and the server acknowledges it.
                 Optional<String> channel = waiters.anyChannelInUse();
                 if (channel.isPresent()) {

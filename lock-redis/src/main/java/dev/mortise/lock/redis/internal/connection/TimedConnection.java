@@ -141,22 +141,22 @@ public final class TimedConnection {
     }
 
     private static List<Object> withoutAsking(List<Object> all) {
-        List<Object> answers = new ArrayList<>();
+        List<Object> replies = new ArrayList<>();
         for (int i = 0; i < all.size(); i += 2) {
             // A refused ASKING explains more than the redirect that follows it.
             boolean refused = all.get(i) instanceof JedisDataException && all.get(i + 1) instanceof JedisDataException;
-            answers.add(all.get(refused ? i : i + 1));
+            replies.add(all.get(refused ? i : i + 1));
         }
-        return answers;
+        return replies;
     }
 
     /** Sends one request and returns its reply. An error reply is thrown. */
     public Object exchange(Deadline wait, CommandArguments request) {
-        Object answer = exchange(wait, List.of(request)).get(0);
-        if (answer instanceof JedisDataException e) {
+        Object response = exchange(wait, List.of(request)).get(0);
+        if (response instanceof JedisDataException e) {
             throw e;
         }
-        return answer;
+        return response;
     }
 
     /** Runs a script by its digest, or by its text if the server has not cached it. An error reply is thrown. */

@@ -7,7 +7,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
-/** The thread that closes borrowed connections whose reply is late. A socket timeout misses a reply that trickles in. */
+/**
+ * The thread that closes borrowed connections whose reply is late. A socket timeout misses a reply that trickles in.
+ */
 final class Watchdog implements AutoCloseable {
     private static final long IDLE_STEP = TimeUnit.SECONDS.toNanos(1);
 
