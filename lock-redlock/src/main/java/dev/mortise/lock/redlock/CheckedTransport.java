@@ -21,7 +21,7 @@ final class CheckedTransport implements Transport {
     private final Transport transport;
     private final Requirements requirements;
 
-    /** The run id that last passed. */
+    /** The run id of the last server process that passed the check. */
     private volatile String approved = "";
 
     // Guarded by this.

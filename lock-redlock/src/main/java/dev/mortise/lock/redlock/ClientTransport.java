@@ -13,11 +13,11 @@ import org.redisson.config.Config;
 import org.redisson.config.SingleServerConfig;
 
 /**
- * The way to one server through the application's own Redisson client. Its pool uses any connection for any call, so that
- * the release of an acquire without an answer can pass it, which then stays for a lease.
+ * A transport over the application's own Redisson client. Its pool uses any connection for any request, so a release
+ * can overtake an acquire that got no response. The key then stays until its lease expires.
  */
 final class ClientTransport implements Transport {
-    /** Redisson 3 calls it MULTI. */
+    /** The return type for lists, which Redisson 3 calls MULTI. */
     private static final RScript.ReturnType LIST = Stream.of(RScript.ReturnType.values())
             .filter(type -> type.name().equals("LIST") || type.name().equals("MULTI"))
             .findFirst()
@@ -28,9 +28,9 @@ final class ClientTransport implements Transport {
     private final RScript scripts;
 
     /**
-     * Checks how the client is configured, without any I/O.
+     * Checks the client's configuration, without any I/O.
      *
-     * @throws IllegalArgumentException if it is not one of a single server, or repeats commands by itself
+     * @throws IllegalArgumentException if the client is not configured for a single server, or retries commands
      */
     ClientTransport(int number, RedissonClient client) {
         Config config = client.getConfig();
@@ -44,7 +44,7 @@ final class ClientTransport implements Transport {
                     + ": it would repeat commands whose outcome is unknown; set it to 0");
         }
         String address = single.getAddress();
-        // Of redis://user:password@host:port only the end is shown.
+        // The name keeps only host and port of redis://user:password@host:port.
         name = address.substring(Math.max(address.lastIndexOf('@'), address.lastIndexOf('/')) + 1);
         this.client = client;
         scripts = client.getScript(StringCodec.INSTANCE);
@@ -88,7 +88,7 @@ final class ClientTransport implements Transport {
         return result;
     }
 
-    /** The connections are not ours to close. */
+    /** Does nothing, because the connections belong to the application. */
     @Override
     public void distrust(String why) {}
 

@@ -16,9 +16,9 @@ import org.jspecify.annotations.Nullable;
 import org.redisson.client.RedisClientConfig;
 import org.redisson.misc.RedisURI;
 
-/** What all connections of one client share: one thread that reads and writes, and one timer. */
+/** The resources that all connections of one client share: an I/O thread, a timer and a DNS resolver. */
 final class Connections implements AutoCloseable {
-    /** How exact limits are. Each tick wakes the timer's thread. */
+    /** The resolution of timeouts. Each tick wakes the timer's thread. */
     private static final long TICK_MILLIS = 10;
 
     private final HashedWheelTimer timer = new HashedWheelTimer(
@@ -35,19 +35,19 @@ final class Connections implements AutoCloseable {
         return timer;
     }
 
-    /** Alarms for the protocol. They run on the timer's thread: they must be short, and are. */
+    /** Returns the protocol's timer. Its tasks run on the timer's thread, so they must be short. */
     Alarm alarm() {
         return (nanos, work) -> {
             try {
                 io.netty.util.Timeout timeout = timer.newTimeout(t -> work.run(), nanos, TimeUnit.NANOSECONDS);
                 return timeout::cancel;
             } catch (IllegalStateException e) {
-                return () -> {}; // Closed: nobody waits any more.
+                return () -> {}; // The client is closed, so no caller is waiting.
             }
         };
     }
 
-    /** A connection to this server. Nothing in it resends, pings, or keeps threads of its own. */
+    /** Creates a connection to one server. It never resends, sends no periodic pings, and has no threads of its own. */
     ServerConnection connection(
             String host,
             int port,
@@ -64,7 +64,7 @@ final class Connections implements AutoCloseable {
                 .setGroup(group)
                 .setExecutor(group)
                 .setResolverGroup(resolver)
-                .setConnectTimeout(Math.max(millis, 5000)) // The link has limits of its own.
+                .setConnectTimeout(Math.max(millis, 5000)) // ServerConnection enforces its own timeouts.
                 .setCommandTimeout(Math.max(millis, 5000))
                 .setPingConnectionInterval(0)
                 .setKeepAlive(true)

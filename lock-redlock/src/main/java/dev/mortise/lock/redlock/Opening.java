@@ -25,7 +25,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
-/** From a URI, or a user's own clients, to a backend: what is checked before, and how it is put together. */
+/** Validates a URI or the application's clients, connects, and then builds a backend or runs an operator's command. */
 final class Opening {
     static final String PLAIN = "redlock";
     static final String TLS = "redlocks";
@@ -60,7 +60,10 @@ final class Opening {
     private final Runnable onClose;
 
     interface Wires {
-        /** A wire to each host, or the application's clients, which need no hosts. */
+        /**
+         * Returns a transport for each host. If the application supplies the clients, returns theirs and ignores the
+         * hosts.
+         */
         List<Transport> to(List<StoreUri.Host> hosts, long timeoutNanos);
     }
 
@@ -170,9 +173,7 @@ final class Opening {
         return Integer.parseInt(path.substring(1));
     }
 
-    // -------------------------------------------------------------------------------------------------
-
-    /** Connects, checks the servers, and starts. */
+    /** Connects, checks the servers, and starts the protocol. */
     LockBackend open() {
         return opened("open", false, (protocol, close) -> {
             // Restoring takes the longest lease of the deployment, which is known only after the first read.
@@ -181,7 +182,7 @@ final class Opening {
         });
     }
 
-    /** Gives servers without memory a new one at once: an operator's act. What was done, a line each. */
+    /** Initialises the servers without state and lets them vote at once. Returns one line for each. */
     List<String> initialise() {
         return administer(
                 "initialise",

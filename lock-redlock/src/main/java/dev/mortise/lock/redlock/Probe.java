@@ -14,10 +14,10 @@ import java.util.function.Consumer;
 
 /** Checks at connect that a majority of the servers responds and is suitable, and that no server is listed twice. */
 final class Probe {
-    /** A JVM that has just started can be too slow for the node timeout. */
+    /** The probe is repeated, because a JVM that has just started can be too slow for the node timeout. */
     private static final int TRIES = 3;
 
-    /** Each wire ends its own requests sooner, unless it is the application's client. */
+    /** The time limit of one try. A {@link ServerConnection} times out sooner, but the application's client may not. */
     private static final Duration LIMIT = Duration.ofSeconds(15);
 
     /** How long to wait for the remaining servers once a majority has passed. */
@@ -36,7 +36,7 @@ final class Probe {
     /**
      * Throws {@link LockStoreException} if the servers cannot be used.
      *
-     * @param waitForAll whether a silent minority may delay the result
+     * @param waitForAll whether to wait for all servers, even after a majority has passed
      */
     void run(String tried, boolean waitForAll) {
         try {
@@ -56,7 +56,7 @@ final class Probe {
         }
     }
 
-    /** Each result is empty for a server that passed, and otherwise the reason. */
+    /** Probes all servers. Each result is empty if the server passed, and otherwise gives the reason. */
     private List<CompletableFuture<String>> ask(boolean waitForAll) throws InterruptedException {
         Semaphore responses = new Semaphore(0);
         List<CompletableFuture<String>> results = nodes.stream()

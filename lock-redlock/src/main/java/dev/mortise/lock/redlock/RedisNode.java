@@ -15,18 +15,18 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 
-/** A server behind a {@link Transport}: puts calls into keys and arguments of the scripts, and reads their answers. */
+/** A server behind a {@link Transport}. Encodes calls as the scripts' keys and arguments, and decodes their results. */
 final class RedisNode implements Node {
 
     private final Transport transport;
     private final Twins twins;
 
-    /** Makes the names of our calls ours. */
+    /** A random prefix that distinguishes this node's request ids from those of other clients. */
     private final String client = Long.toString(ThreadLocalRandom.current().nextLong() & Long.MAX_VALUE, 36) + "-";
 
     private final AtomicLong calls = new AtomicLong();
 
-    /** Owners with a proposal under way, and those of them that have given up. */
+    /** The owners with a proposal in flight. The value becomes false when the owner is released. */
     private final Map<String, Boolean> proposing = new ConcurrentHashMap<>();
 
     private volatile String run = "";
@@ -36,17 +36,17 @@ final class RedisNode implements Node {
         this.twins = twins;
     }
 
-    /** Knows which server answers for which node: two addresses of one server would give it two votes. */
+    /** Detects two nodes with the same server, by its run id. Two addresses of one server would give it two votes. */
     static final class Twins {
         private final Map<String, RedisNode> byRun = new HashMap<>();
 
-        /** Takes note of it; the other node if there is one. */
+        /** Records the node's run id. Returns the other node that already has this run id, if there is one. */
         synchronized Optional<RedisNode> claim(RedisNode node, String run) {
             RedisNode other = byRun.putIfAbsent(run, node);
             if (other != null && other != node) {
                 return Optional.of(other);
             }
-            // A node whose server was started anew is known by the new one only.
+            // After a restart of the server, forget the node's earlier run id.
             byRun.entrySet().removeIf(e -> e.getValue() == node && !e.getKey().equals(run));
             node.run = run;
             return Optional.empty();
@@ -87,7 +87,7 @@ final class RedisNode implements Node {
 
     @Override
     public CompletableFuture<Boolean> release(String name, String owner, long upTo) {
-        // A proposal of this owner that the server did not know the script for is not sent once more, behind this.
+        // A proposal of this owner that gets NOSCRIPT must not be resent after this release.
         proposing.computeIfPresent(owner, (o, still) -> false);
         return call(
                 Script.RELEASE,
@@ -221,7 +221,7 @@ final class RedisNode implements Node {
                 a -> look(a, 2));
     }
 
-    /** Reads "OWNER TOKEN" and the rest that follows it. */
+    /** Decodes "OWNER TOKEN" and the remaining milliseconds that follow it. */
     private static Optional<Look> look(List<Object> answer, int at) {
         String key = text(answer, at);
         int space = key.indexOf(' ');
@@ -261,13 +261,11 @@ final class RedisNode implements Node {
         return call(Script.PROBE, List.of(), List.of(), () -> true, a -> true);
     }
 
-    // -------------------------------------------------------------------------------------------------
-
     private interface Wanted {
         boolean still();
     }
 
-    /** Runs a script by its digest, or whole where the server does not know it and it is still wanted. */
+    /** Runs a script by its digest. After NOSCRIPT it sends the script's text, if the request is still wanted. */
     private <T> CompletableFuture<T> call(
             Script script, List<String> keys, List<String> arguments, Wanted wanted, Function<List<Object>, T> reader) {
         String call = client + Long.toString(calls.incrementAndGet(), 36);
@@ -310,9 +308,9 @@ final class RedisNode implements Node {
     }
 
     /**
-     * A proposal came to nothing because the server did not know the script, and its owner has given up meanwhile. So that
-     * it knows it next time, the whole script is sent for an owner that is none with a token that is too small for anything:
-     * where locks are held for less than the answer takes, the server would else never vote.
+     * Makes the server cache the script after a proposal got NOSCRIPT and its owner was already released. Sends the
+     * script's text with a dummy owner and token 0, which is always refused. Otherwise a server would never vote if
+     * locks are held for less than its response time.
      */
     private void teach(Script script, List<String> keys, List<String> arguments) {
         if (script == Script.PROPOSE) {

@@ -41,18 +41,20 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 
-/** The {@link Protocol} as a backend: blocks on its futures, and says in words what it answers. */
+/**
+ * Adapts the {@link Protocol} to the backend interface: blocks on its futures, and converts its results and failures.
+ */
 final class RedlockBackend implements LockBackend, ServerVersions {
     static final Duration SHORTEST_LEASE = Duration.ofMillis(100);
     static final Duration LONGEST_LEASE = Duration.ofSeconds(30);
     static final Duration ATTEMPT = Duration.ofSeconds(1);
 
-    /** How late a server can be in letting a key go. */
+    /** How late a server may be in expiring a key. */
     private static final Duration GRAIN = Duration.ofMillis(50);
 
     /**
-     * How soon a loser may come back; the caller lengthens it from try to try, at random. A few round trips: sooner, two
-     * who split the servers between them would do so again.
+     * The shortest retry delay after a refusal; the engine lengthens it at random with each try. It spans a few round
+     * trips, because two clients that split the vote would do so again if they retried sooner.
      */
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(4);
 
@@ -66,15 +68,15 @@ final class RedlockBackend implements LockBackend, ServerVersions {
     private final long longestMillis;
     private final Runnable onClose;
 
-    /** How long a fan-out lately took, in nanoseconds; smoothed. A race between writers costs a sample. */
+    /** The moving average of an acquire's duration, in nanoseconds. A race between writers only loses a sample. */
     private volatile long roundTrip = 250_000;
 
     private volatile boolean closed;
 
     /**
-     * A backend of a protocol that has started.
+     * Creates a backend for a protocol that has started.
      *
-     * @param store as people know it, without secrets
+     * @param store the name for messages, without secrets
      */
     RedlockBackend(String store, Set<String> versions, Protocol protocol, BackendContext context, Runnable onClose) {
         this.store = store;
@@ -112,7 +114,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
                 .build();
     }
 
-    /** How long a client waits for one server: far below the lease, and so that an acquire ends in its time. */
+    /**
+     * Returns how long a round waits for a server, in nanoseconds: half an attempt or a quarter of the call timeout,
+     * whichever is shorter, and at least 1 ms.
+     */
     static long nodeTimeout(BackendContext context, long attemptMillis) {
         long call = nanos(context.callTimeout());
         return Math.max(1_000_000, Math.min(attemptMillis * 1_000_000 / 2, call / 4));
@@ -187,7 +192,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         return Duration.ofNanos(Math.max(SHORTEST_PAUSE.toNanos(), Math.min(LONGEST_PAUSE.toNanos(), pause)));
     }
 
-    /** The thread was interrupted: gives back what the attempt has, within the call timeout. */
+    /** Releases the attempt's keys after an interrupt. Waits for at most half of the call timeout. */
     private void undo(Acquisition acquisition, Claim claim) {
         acquisition.abandon();
         CompletableFuture<?> undone = acquisition
@@ -199,7 +204,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         try {
             undone.get(nanos(context.callTimeout()) / 2, TimeUnit.NANOSECONDS);
         } catch (InterruptedException | ExecutionException | TimeoutException e) {
-            // The caller releases, too.
+            // The engine also releases the claim.
             System.getLogger(RedlockBackend.class.getName()).log(System.Logger.Level.DEBUG, "undo " + claim, e);
         }
     }
@@ -243,7 +248,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         Set<Integer> removedAt = ConcurrentHashMap.newKeySet();
         boolean ended = call(tried, resends, () -> protocol.release(claim.name(), claim.owner(), removedAt));
         if (!ended) {
-            // An unanswered request may have removed the keys, so this does not show that the lease was lost.
+            // A request without a response may have removed the keys, so this result does not prove a loss.
             resends.throwIfInDoubt();
         }
         return ended;
@@ -294,7 +299,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         }
     }
 
-    /** Without this, short-lived clients would never readmit a restarted server. */
+    /**
+     * Waits for readmissions that are in progress. Otherwise short-lived clients would never readmit a restarted
+     * server.
+     */
     private void finishRecovery() {
         try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
             deadline.await(protocol.recoveryTried());
@@ -313,7 +321,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         }
     }
 
-    /** Waits for something that the protocol ends by itself; through interrupts, which belong to acquire. */
+    /**
+     * Waits for a future that the protocol completes by itself. Continues through interrupts, because only acquire is
+     * interruptible.
+     */
     private <T> T await(String tried, CompletableFuture<T> future, Deadline limit) {
         try (Deadline deadline = Deadline.uninterruptible(Duration.ofNanos(Math.max(0, limit.left())))) {
             T result = deadline.await(future);
@@ -356,7 +367,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
             throw new IllegalArgumentException(
                     "lease " + lease + " is longer than the deployment allows: " + Duration.ofMillis(longestMillis));
         }
-        // Up, because a holder counts on no less.
+        // Round up, because the holder relies on the full lease.
         long millis = lease.plusNanos(999_999).toMillis();
         return Math.max(millis, 1);
     }

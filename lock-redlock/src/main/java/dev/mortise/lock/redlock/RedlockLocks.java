@@ -14,20 +14,22 @@ import java.util.StringJoiner;
 import org.redisson.api.RedissonClient;
 
 /**
- * Locks over the application's own Redisson clients, and what an operator of a deployment does.
+ * Creates backends that use the application's own Redisson clients, and provides the operator's commands for a
+ * deployment.
  *
  * <pre>{@code
  * LockClient locks = LockClient.builder(RedlockLocks.over(List.of(client1, client2, client3))).build();
  * }</pre>
  */
 public final class RedlockLocks {
-    /** The longest that a client gives a call by itself. */
+    /** The longest call timeout that a {@code LockClient} chooses by default. */
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
     private RedlockLocks() {}
 
     /**
-     * Locks for leases of up to 30 seconds, with the terms of the deployment, or the default ones for a new deployment.
+     * Creates a backend with a call timeout of 3 seconds and the deployment's stored terms. A new deployment gets the
+     * default terms: attempts of 1 second, and leases of up to 30 seconds.
      *
      * @see #over(List, Map, BackendContext)
      */
@@ -36,20 +38,23 @@ public final class RedlockLocks {
     }
 
     /**
-     * Locks in a majority of the servers of these clients. Connects at once; for a new deployment that takes as long as
-     * the longest lease.
+     * Creates a backend that keeps each lock in a majority of these clients' servers. Connects before it returns; for a
+     * new deployment, that takes as long as the longest lease.
      *
-     * <p>The clients stay the caller's and are not closed. Each must be of a single server, a master that is independent of
-     * the others, and must have {@code retryAttempts} 0: a client that repeats commands by itself is refused. Redisson
-     * sends a call over any connection of its pool, so that the release of an acquire that was not answered can overtake
-     * it; the lock then stays taken for a lease at that server. Clients opened by a {@code redlock://} URI do not have
-     * that, and need two threads instead of some 250.
+     * <p>The backend never closes the clients. Each must be configured for a single server, which is a master and
+     * independent of the others. Each must also have {@code retryAttempts} 0: a client that retries commands is
+     * rejected.
      *
-     * @param clients an odd number from 3 to 9
+     * <p>Redisson sends a request over any connection of its pool, so a release can overtake an acquire that got no
+     * response. That server then keeps the lock until the lease expires. A client opened with a {@code redlock://} URI
+     * avoids this, and needs two threads instead of about 250.
+     *
+     * @param clients one client per server; an odd number from 3 to 9
      * @param options {@code attempt}, {@code longest-lease} and {@code accept-eviction}, as in a URI
-     * @param context the ticker of the client, and its call timeout: best at most a quarter of its shortest lease
-     * @throws IllegalArgumentException if clients or options make no sense
-     * @throws dev.mortise.lock.LockStoreException if the servers cannot be used; says what to do
+     * @param context the lock client's ticker and call timeout. The timeout should be at most a quarter of the shortest
+     *     lease
+     * @throws IllegalArgumentException if the clients or the options are invalid
+     * @throws dev.mortise.lock.LockStoreException if the servers cannot be used; the message gives the remedy
      */
     public static LockBackend over(List<RedissonClient> clients, Map<String, String> options, BackendContext context) {
         return Libraries.using(() -> open(clients, options, context));
@@ -92,34 +97,39 @@ public final class RedlockLocks {
     }
 
     /**
-     * An operator's act: gives every server of this deployment that has no memory a new one, and lets it vote at once. For
-     * a new deployment, which otherwise waits for as long as the longest lease; and for one that has lost the memory of so
-     * many servers that the others cannot mend it.
+     * Initialises every responding server that has no lock state, and lets it vote at once. Use it for a new
+     * deployment, which otherwise waits for the longest lease, or after so many servers have lost their state that the
+     * others cannot readmit them.
      *
-     * <p>The caller answers for it that no lock is held whose holder counts on what these servers have forgotten: such a
-     * lock can get a second holder. Tokens are safe: the second holder's is larger.
+     * <p>The caller must make sure that no holder still relies on a lock that these servers have lost, because such a
+     * lock can get a second holder. Tokens remain safe: the second holder's is larger.
      *
      * @param uri a {@code redlock://} URI, or {@code redlocks://} for TLS
-     * @param options more options of the URI, {@code user} and {@code password} among them
-     * @return what was done, a line for each server
-     * @throws IllegalArgumentException if URI or options make no sense
-     * @throws dev.mortise.lock.LockStoreException if fewer than a majority of the servers answer, or they differ
+     * @param options further options for the URI, such as {@code user} and {@code password}
+     * @return one line for each server that was initialised, or a single line if there was nothing to do
+     * @throws IllegalArgumentException if the URI or the options are invalid
+     * @throws dev.mortise.lock.LockStoreException if fewer than a majority of the servers respond, or the stored terms
+     *     differ from those in the options or have an unsupported format
      */
     public static List<String> initialise(String uri, Map<String, String> options) {
         return Libraries.using(() -> opening(uri, options).initialise());
     }
 
     /**
-     * Replaces a server while locks are held. The servers that the URI names become the members, and any other loses its
-     * vote at once. A new server votes one longest lease after this returns. The call may be repeated after a failure.
+     * Replaces a server, even while locks are held. The servers that the URI names become the members, and any other
+     * loses its vote at once. A new server votes one longest lease after this method returns. The call may be repeated
+     * after a failure.
      *
-     * <p>It also connects to the old server with the same login, and retires it. A failure of that step is a logged warning.
+     * <p>It also connects to the old server with the same login, and retires it. If that step fails, it only logs a
+     * warning.
      *
-     * @param uri the new list: as long as the old one, with a majority of the old members and otherwise empty servers
-     * @param options more options of the URI, {@code user} and {@code password} among them
-     * @return what was done, a line for each server
-     * @throws IllegalArgumentException if URI or options make no sense
-     * @throws dev.mortise.lock.LockStoreException if a listed server does not respond, or the list is not as described
+     * @param uri the new list of servers. It must have as many as the old list; a majority must be members, and the
+     *     others must be empty
+     * @param options further options for the URI, such as {@code user} and {@code password}
+     * @return one line for each new member, or a single line if there is none
+     * @throws IllegalArgumentException if the URI or the options are invalid
+     * @throws dev.mortise.lock.LockStoreException if a listed server does not respond, no majority of the list are
+     *     members, or a new server has other lock state
      */
     public static List<String> replace(String uri, Map<String, String> options) {
         return Libraries.using(() -> opening(uri, options).replace());

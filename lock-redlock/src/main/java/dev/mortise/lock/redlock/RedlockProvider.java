@@ -9,9 +9,12 @@ import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
 import java.util.Map;
 
-/** Opens locks in a majority of Redis servers: {@code redlock://h1:6379,h2:6379,h3:6379}. Found by its scheme; not for users. */
+/**
+ * The provider for Redlock URIs: {@code redlock://h1:6379,h2:6379,h3:6379}, or {@code redlocks://} for TLS. Mortise
+ * finds it by the URI's scheme, so applications do not use this class directly.
+ */
 public final class RedlockProvider implements BackendProvider {
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public RedlockProvider() {}
 
     @Override

@@ -8,7 +8,7 @@ import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** What a server must be to get a vote, judged by its {@code INFO}. Thread-safe. */
+/** Decides from a server's {@code INFO} whether it may vote. Thread-safe. */
 final class Requirements {
     private static final Pattern TOO_OLD = Pattern.compile("([0-5]|6\\.[01])(\\..*)?");
 
@@ -22,7 +22,7 @@ final class Requirements {
         this.log = log;
     }
 
-    /** Of the servers that have passed. */
+    /** Returns the versions of the servers that have passed. */
     Set<String> versions() {
         return versions;
     }

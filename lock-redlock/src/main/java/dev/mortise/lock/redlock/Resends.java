@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * request gets new ones. Used by the calling thread only.
  */
 final class Resends {
-    /** Failures that take no time: a connection may be replaced just after a request was sent on it. */
+    /** How many immediate failures are retried. A connection may be replaced just after a request was sent on it. */
     private static final int MOST_QUICK = 2;
 
     private final Deadline limit;
@@ -26,7 +26,7 @@ final class Resends {
         leftAtSend = limit.left();
     }
 
-    /** The end of the whole call. */
+    /** The deadline of the whole call. */
     Deadline limit() {
         return limit;
     }

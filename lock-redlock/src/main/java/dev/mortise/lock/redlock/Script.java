@@ -8,7 +8,7 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
-/** The scripts that run in the servers; each is a resource with a header that says what goes in and what comes out. */
+/** The Lua scripts that the servers run. Each is a resource whose header documents its arguments and results. */
 enum Script {
     PROPOSE,
     RENEW,
@@ -23,10 +23,10 @@ enum Script {
     SCAN,
     PROBE;
 
-    /** The whole script. */
+    /** The script with its preamble. */
     private final String text;
 
-    /** By which a server that has seen it knows it. */
+    /** The SHA-1 digest under which a server caches the script. */
     private final String sha;
 
     Script() {
@@ -35,13 +35,16 @@ enum Script {
         sha = sha(text);
     }
 
-    /** What stands in front of each. In a class of its own, because an enum's constants come before its statics. */
+    /**
+     * The scripts' preambles. They need their own class, because an enum's constants are initialised before its static
+     * fields.
+     */
     private static final class Head {
         static final String CALL = read("call");
         static final String TEXT = read("common");
     }
 
-    /** Whether it is of no matter which server process runs it. */
+    /** Whether the script omits {@code common.lua}, because it needs no run id. */
     private boolean standsAlone() {
         return name().equals("RELEASE");
     }
@@ -70,7 +73,7 @@ enum Script {
             return HexFormat.of()
                     .formatHex(MessageDigest.getInstance("SHA-1").digest(text.getBytes(StandardCharsets.UTF_8)));
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException(e); // Every JDK has it.
+            throw new IllegalStateException(e); // Every JDK has SHA-1.
         }
     }
 }

@@ -31,12 +31,13 @@ import org.redisson.client.protocol.RedisCommands;
 import org.redisson.client.protocol.decoder.ObjectListReplayDecoder;
 
 /**
- * One connection of our own to one server, with all calls in a pipeline: those of one owner keep their order, and nothing
- * is sent twice. Below Redisson's pools, which would use any of many connections, repeat commands, and keep threads.
+ * One pipelined connection to one server. Requests keep their order, and none is sent twice. It bypasses Redisson's
+ * pools, which would use any of many connections, retry commands, and keep threads.
  *
- * <p>A call without an answer for the node timeout condemns its connection, with all that waits on it: whatever comes over
- * it later is not looked at. A new one is opened at once, and then when it is needed, in growing intervals. A call waits
- * for the connection that is being opened; if that fails, it certainly had no effect.
+ * <p>If a request gets no response within the node timeout, the connection is closed, all its pending requests fail,
+ * and later responses are ignored. A new connection is opened at once; if that fails, further ones are opened on
+ * demand, with a backoff. A request waits for a connection that is being opened. If the connection cannot be opened,
+ * the request has had no effect.
  */
 final class ServerConnection implements Transport {
     private static final RedisCommand<List<Object>> EVALSHA =
@@ -50,7 +51,7 @@ final class ServerConnection implements Transport {
     private static final long FIRST_BACK_OFF = TimeUnit.MILLISECONDS.toNanos(50);
     private static final long LONGEST_BACK_OFF = TimeUnit.SECONDS.toNanos(1);
 
-    /** The first connection of a JVM loads a thousand classes. */
+    /** The least time allowed for the first connection, because the JVM may have to load a thousand classes. */
     private static final long FIRST_CONNECTION = TimeUnit.SECONDS.toNanos(5);
 
     private final String name;
@@ -62,7 +63,7 @@ final class ServerConnection implements Transport {
 
     private final Object lock = new Object();
 
-    // Guarded by the lock, but session, which is read without it.
+    // The fields below are guarded by the lock. The volatile ones are also read without it.
     private volatile @Nullable Session session;
     private boolean opening;
     private volatile boolean connected;
@@ -73,11 +74,11 @@ final class ServerConnection implements Transport {
     private boolean closed;
 
     /**
-     * A way to one server; connects when it is used.
+     * Creates the transport, which connects on first use.
      *
-     * @param config says where it is, and with which group, timer and executor
+     * @param config the server's address, and the event loop group, timer and executor
      * @param password read for each new connection
-     * @param timeout how long to wait for an answer, in nanoseconds
+     * @param timeout how long to wait for a response, in nanoseconds
      */
     ServerConnection(
             String name,
@@ -134,7 +135,10 @@ final class ServerConnection implements Transport {
         return call.answer;
     }
 
-    /** A call that waits for a connection. They are sent in their order: a release must not overtake its acquire. */
+    /**
+     * A request that waits for a connection. Queued requests are sent in order, so that a release cannot overtake its
+     * acquire.
+     */
     private static final class Queued {
         private final RedisCommand<List<Object>> command;
         private final Object[] words;
@@ -166,9 +170,10 @@ final class ServerConnection implements Transport {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- connecting
-
-    /** Called under the lock, without a session: queues the call, or tells how to refuse it. */
+    /**
+     * Queues the request, or refuses it after a close or during the backoff. Requires the lock, and that there is no
+     * session. Returns an action to run after unlocking.
+     */
     private Runnable queue(Queued call) {
         if (!opening && (closed || System.nanoTime() - retryAt < 0)) {
             Silence silence = new Silence(closed ? CLOSED : failure, false, null);
@@ -178,7 +183,10 @@ final class ServerConnection implements Transport {
         return open();
     }
 
-    /** Called under the lock, without a session: begins to connect, unless that is under way. What is to be done without it. */
+    /**
+     * Returns the action that connects, to run after unlocking. It does nothing if a connection is being opened or the
+     * transport is closed. Requires the lock, and that there is no session.
+     */
     private Runnable open() {
         if (opening || closed) {
             return () -> {};
@@ -220,15 +228,15 @@ final class ServerConnection implements Transport {
                 }
             }));
         }
-        // A client of its own for each connection: one remembers the address that a name once had.
+        // Each connection gets a new RedisClient, because a client caches the resolved address.
         CompletableFuture<Session> unused = RedisClient.create(config)
                 .connectAsync()
                 .toCompletableFuture()
                 .thenCompose(connection -> {
                     Session made = new Session(connection);
                     CompletableFuture<Object> broken = new CompletableFuture<>();
-                    // Before Redisson's own handler, which would connect again and put the new channel in the old's
-                    // place. Nor does Redisson end a command that was sent before the connection broke.
+                    // This listener runs before Redisson's handler, which would reconnect and replace the channel.
+                    // Redisson also never fails a command that was sent before the connection broke.
                     connection.getChannel().closeFuture().addListener(f -> {
                         made.end("the connection broke");
                         broken.completeExceptionally(new Silence("the connection broke", false, null));
@@ -237,7 +245,7 @@ final class ServerConnection implements Transport {
                             .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
                             .toCompletableFuture();
                     return CompletableFuture.anyOf(ping, broken).handle((pong, silence) -> {
-                        // A server that does not allow PING has responded all the same.
+                        // An error for a forbidden or unknown PING still proves that the server responds.
                         if (silence != null && !NO_PING.matcher(reason(silence)).find()) {
                             made.end(reason(silence));
                             throw new CompletionException(silence);
@@ -283,8 +291,8 @@ final class ServerConnection implements Transport {
                                 }
                             });
                 }
-                // Only now, so that nobody passes the queue.
-                // A failed send may have ended it, and nothing would replace it then.
+                // Publish the session only after the queue is sent, so that no request overtakes it. A failed send may
+                // have ended the session, and nothing would replace it then.
                 if (!made.ended.get()) {
                     session = made;
                     return;
@@ -309,15 +317,13 @@ final class ServerConnection implements Transport {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- connected
-
-    /** One connection, until it ends. */
+    /** The state of one open connection. */
     private final class Session {
         private final RedisConnection connection;
         private final AtomicBoolean ended = new AtomicBoolean();
         private final AtomicBoolean watched = new AtomicBoolean();
 
-        /** Calls without an answer, the oldest first. */
+        /** The requests that await a response, oldest first. */
         private final Queue<Waiting> waiting = new ConcurrentLinkedQueue<>();
 
         Session(RedisConnection connection) {
@@ -350,7 +356,7 @@ final class ServerConnection implements Transport {
                 answer.completeExceptionally(new Silence(CLOSED, false, null));
             }
             if (ended.get()) {
-                // It may have ended before this call was in the queue that is cleared.
+                // The session may have ended before this request was added to the pending ones.
                 answer.completeExceptionally(new Silence("the connection broke", true, null));
             }
             watch(timeout);
@@ -390,12 +396,12 @@ final class ServerConnection implements Transport {
             }
         }
 
-        @SuppressWarnings("FutureReturnValueIgnored") // Closed is closed; how it went does not matter.
+        @SuppressWarnings("FutureReturnValueIgnored") // The result of the close does not matter.
         private void disconnect() {
             connection.closeAsync();
         }
 
-        /** Closes it. All that waits has no answer. */
+        /** Closes the connection and fails all pending requests. Opens a new connection if this was the current one. */
         void end(String why) {
             if (!ended.compareAndSet(false, true)) {
                 return;
@@ -425,12 +431,14 @@ final class ServerConnection implements Transport {
         }
     }
 
-    /** A server that answers with an error has not run the script, or not to its end: a script that fails has written. */
+    /**
+     * Whether a failed request may have taken effect. An error reply counts, because a script can fail after a write.
+     */
     private static boolean mayHaveRun(@Nullable Throwable failure) {
         return !(failure instanceof Silence silence) || silence.mayHaveTakenEffect();
     }
 
-    /** What went wrong, without the command, which may hold a password. */
+    /** Returns the failure's message without the command, which may contain a password. */
     static String reason(Throwable failure) {
         Throwable cause = Failures.cause(failure);
         String text = cause.getMessage();

@@ -28,7 +28,7 @@ final class StoredLayout {
         return META + ":mark:" + encode(name);
     }
 
-    /** The {@code SCAN} pattern for the lock keys of all names with this start. */
+    /** The {@code SCAN} pattern for the lock keys of all names that begin with {@code start}. */
     static String lockPattern(String start) {
         return lock(start).replaceAll("[*?\\[\\]\\\\]", "\\\\$0") + "*";
     }

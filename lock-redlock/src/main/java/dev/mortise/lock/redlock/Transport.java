@@ -4,26 +4,29 @@ import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** The way to one server: sends scripts, and brings back what they return. For any thread; never blocks. */
+/** Sends scripts to one server and delivers their results. Thread-safe, and never blocks. */
 interface Transport {
-    /** Host and port. */
+    /** Returns the server's host and port. */
     String name();
 
     /**
-     * Runs a script. A call of one owner does not overtake an earlier one of the same owner, unless the connection breaks.
+     * Runs a script. A {@link ServerConnection} keeps the requests in order unless the connection breaks; a
+     * {@link ClientTransport} does not.
      *
-     * @param whole sends the whole text instead of its digest
-     * @return what the script returns, as texts, longs and lists; fails with {@link NoScript} or {@link Silence} only
+     * @param whole whether to send the script's text instead of its digest
+     * @return the script's result, as strings, longs and lists; fails only with {@link NoScript} or {@link Silence}
      */
     CompletableFuture<List<Object>> run(Script script, boolean whole, List<String> keys, List<String> arguments);
 
-    /** An answer was another call's: nothing that this connection brings can be believed any more. */
+    /**
+     * Drops the connection, if possible, because it delivered the response to another request and cannot be trusted.
+     */
     void distrust(String why);
 
-    /** Ends all calls that wait. */
+    /** Closes the transport's own connection, if it has one, and fails the pending requests. */
     void close();
 
-    /** The server does not know the script by its digest. It has certainly not run. */
+    /** The server has not cached the script, so the request has had no effect. */
     final class NoScript extends Exception {
         private static final long serialVersionUID = 1;
 

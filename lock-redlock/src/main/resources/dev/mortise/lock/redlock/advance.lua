@@ -1,9 +1,9 @@
--- Compares and sets the mark of a name, "VALUE OWNER". It is unrelated to the mark of a loss of memory, and counts whatever the
--- server's state is: an old or missing value can only refuse less than the current one.
+-- Sets the mark of a name, stored as "VALUE OWNER", unless it is above "from". It also works at a server that has lost
+-- its state: an old or missing value can only refuse less than the current one.
 --
 -- KEYS  2 the name's mark
 -- ARGV  2 owner, 3 from, 4 to
--- Returns  call, run, the value afterwards, 1 if this owner has set it
+-- Returns  request id, run id, the value afterwards, 1 if this owner has set it or else 0
 local value, owner = string.match(call('GET', KEYS[2]) or '0 ', '^(%d+) (.*)$')
 if not value then
   error('WRONGTYPE the key of the mark holds a value that Mortise did not write', 0)

@@ -1,4 +1,4 @@
--- Precedes every script. Redis does not say which command of a script was refused, so this does.
+-- Precedes every script. Adds the name of a failed command to its error, because Redis leaves it out.
 local function call(command, ...)
   local reply = redis.pcall(command, ...)
   if type(reply) == 'table' and reply.err then

@@ -1,8 +1,8 @@
 -- Moves a server with valid state to a later generation, and records an address list for that generation. A server that
--- has joined again since the client read it has another ready, and refuses.
+-- has rejoined since the client read its state has another value in "ready", and refuses.
 --
--- ARGV  2 generation, 3 address list, 4 ready as the client read it
--- Returns  call, run, 1 if it accepted, else 0
+-- ARGV  2 generation, 3 address list, 4 the value of "ready" that the client read
+-- Returns  request id, run id, 1 if accepted or else 0
 local m = call('HMGET', KEYS[1], 'run', 'gen', 'ready')
 local current = tonumber(m[2] or '0')
 if m[1] ~= run or m[3] ~= ARGV[4] or tonumber(ARGV[2]) < current then

@@ -1,8 +1,8 @@
--- Gives this server a new memory, if it has lost the old one and the mark is still that of this loss: a write that comes
--- late, after a second loss, would bring an old floor. Only an operator can return it to an earlier generation.
+-- Gives new state to a server that has lost its own. The loss id must still match, because a delayed request would set an
+-- outdated floor after a second loss. Only an operator can return the server to an earlier generation.
 --
--- ARGV  2 mark, 3 floor, 4 terms, 5 when it votes (see Node.Admission), 6 generation, 7 address list
--- Returns  call, run, 1 if it accepted, else 0
+-- ARGV  2 loss id, 3 floor, 4 terms, 5 when the server votes (see Node.Admission), 6 generation, 7 address list
+-- Returns  request id, run id, 1 if accepted or else 0
 local m = call('HMGET', KEYS[1], 'mrun', 'mark', 'markAt', 'gen')
 local reserved = ARGV[2] .. ':' .. ARGV[6]
 if m[1] ~= run or (m[2] ~= ARGV[2] and m[2] ~= reserved)
@@ -11,12 +11,11 @@ if m[1] ~= run or (m[2] ~= ARGV[2] and m[2] ~= reserved)
 end
 call('HSET', KEYS[1], 'terms', ARGV[4], 'gen', ARGV[6], 'list ' .. ARGV[7], ARGV[6], 'from', '-1')
 if ARGV[5] == 'NOT_YET' then
-  -- Joins of other generations that are under way now have the wrong mark.
+  -- Changing the loss id makes pending joins of other generations fail.
   call('HSET', KEYS[1], 'mark', reserved)
   return {ARGV[1], run, 1}
 end
--- What it promised before it lost its memory has ended when a longest lease has gone by. Where the clock was set back
--- since, from now.
+-- Leases from before the loss end within one longest lease of it. If the clock was set back since, count from now.
 local longest = tonumber(string.match(ARGV[4], '(%d+)$')) * 1000
 local ready = math.min(tonumber(m[3]), now) + longest
 local changed = 0

@@ -1,6 +1,6 @@
--- The address lists that this server has recorded.
+-- Reads the address lists that this server has recorded.
 --
--- Returns  call, run; then for each list: its generation, its addresses
+-- Returns  request id, run id; then for each list: its generation, its addresses
 local reply = {ARGV[1], run}
 for _, field in ipairs(call('HKEYS', KEYS[1])) do
   if string.sub(field, 1, 5) == 'list ' then

@@ -1,7 +1,7 @@
 -- Reads the server's state.
 --
 -- ARGV  2 the client's address list
--- Returns  call, run, mark or '', markAt, now, high, ready, terms, generation,
+-- Returns  request id, run id, loss id or '', markAt, now, high, ready, terms, generation,
 --          1 if the list is recorded, 1 if the generation changed within the longest lease, from
 local m = call('HMGET', KEYS[1], 'run', 'high', 'ready', 'terms', 'gen', 'genAt', 'list ' .. ARGV[2], 'from')
 local listed = m[5] and m[7] == m[5] and 1 or 0

@@ -1,4 +1,4 @@
--- What kind of server this is.
+-- Returns the server's INFO, from which the client decides whether it may vote.
 --
--- Returns  call, run, INFO
+-- Returns  request id, run id, INFO
 return {ARGV[1], run, call('INFO')}

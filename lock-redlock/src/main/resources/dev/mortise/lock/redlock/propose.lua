@@ -1,9 +1,9 @@
--- Accepts a client's token if the lock is free here, or this owner's, and the token is larger than all that are known.
+-- Accepts a client's token if the lock is free at this server or held by this owner, and the token is above the fence.
 --
 -- KEYS  2 lock, 3 fence
 -- ARGV  2 owner, 3 token, 4 lease in ms, 5 '1' if a key of this owner is from an earlier round of the same attempt,
 --       6 how far ahead of the clock the token may be in microseconds, 7 terms
--- Returns  call, run, answer, fence, rest in ms, detail, generation: see Node.Vote
+-- Returns  request id, run id, and the fields of Node.Vote: answer, fence, remaining ms, detail, generation
 local m = call('HMGET', KEYS[1], 'run', 'high', 'floor', 'ready', 'terms', 'past', 'pastAt', 'gen')
 local gen = m[8] or '0'
 if m[1] ~= run then
@@ -14,8 +14,8 @@ if m[5] ~= ARGV[7] or tonumber(ARGV[4]) > longest then
   return {ARGV[1], run, 'OTHER_TERMS', '0', 0, m[5], gen}
 end
 
--- Where the name has no fence, its last token was accepted more than a day ago, if ever: what high was half a day ago stands
--- in. High itself would refuse a proposal that tokens of other names have overtaken on the way.
+-- A name without a fence has had no token for a day, so "past" is large enough to replace it. Using "high" would refuse a
+-- proposal that tokens of other names have overtaken in transit.
 local past = m[6]
 if not past or now < tonumber(m[7]) or now - m[7] > 43200000000 then
   past = m[2]
@@ -29,7 +29,7 @@ end
 local wait = tonumber(m[4]) - now
 if wait > 0 then
   if wait > longest * 1000 then
-    -- The clock was set back. What was promised ends a longest lease from now at the latest.
+    -- The clock was set back. Leases from before the loss end within one longest lease from now.
     wait = longest * 1000
     call('HSET', KEYS[1], 'ready', text(now + wait))
   end
@@ -42,20 +42,20 @@ if key then
   if owner ~= ARGV[2] then
     local rest = call('PTTL', KEYS[2])
     if rest > longest then
-      -- The clock was set back. Nobody was promised more than a longest lease from now.
+      -- The clock was set back. No holder was promised more than one longest lease from now.
       rest = longest
       call('PEXPIRE', KEYS[2], rest)
     end
     return {ARGV[1], run, 'HELD', fence, rest, key, gen}
   end
-  -- A key that counts must also count for the joins of other servers, so it raises high.
+  -- A key that counts as a vote must also count for the floors of joining servers, so it raises "high".
   if counts(key, KEYS[3], tonumber(m[3])) and (ARGV[5] ~= '1' or token == ARGV[3]) then
     call('PEXPIRE', KEYS[2], ARGV[4])
     if tonumber(token) > tonumber(m[2]) then
       call('HSET', KEYS[1], 'high', token)
     end
     if tonumber(token) > tonumber(past) then
-      call('HSET', KEYS[1], 'past', token) -- Its fence may be from before the loss, and end sooner.
+      call('HSET', KEYS[1], 'past', token) -- The key's fence may be from before the loss, and expire sooner.
     end
     return {ARGV[1], run, ARGV[5] == '1' and 'OK' or 'MINE', token, 0, '', gen}
   end
@@ -65,7 +65,8 @@ local token = tonumber(ARGV[3])
 if token <= tonumber(fence) then
   return {ARGV[1], run, 'STALE', fence, 0, '', gen}
 end
--- By small steps it may go on from what is known: else one server with a high mark would part from the others for ever.
+-- A token slightly above "high" is accepted whatever the clock says. Otherwise a server that has accepted a very large
+-- token could never agree with the others again.
 if token > math.max(tonumber(m[2]) + 1048576, now + tonumber(ARGV[6])) or token >= 9007199254740992 then
   return {ARGV[1], run, 'TOO_FAR', fence, 0, '', gen}
 end

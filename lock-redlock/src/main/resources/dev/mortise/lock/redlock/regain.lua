@@ -4,7 +4,7 @@
 -- KEYS  2.. for each claim: lock, fence
 -- ARGV  2 ballot, 3 how far ahead of the clock it may be in microseconds, 4 '1' to create missing keys,
 --       5.. for each claim: "OWNER TOKEN", remaining lease in ms
--- Returns  call, run, mark or '', a character for each claim: 1 present, 0 not; generation, the largest fence
+-- Returns  request id, run id, loss id or '', a character per claim (1 present, 0 absent), generation, the largest fence
 local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen', 'high', 'past')
 if m[1] ~= run then
   return {ARGV[1], run, mark(), '', '0', '0'}

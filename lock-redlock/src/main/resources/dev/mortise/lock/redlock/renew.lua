@@ -2,7 +2,7 @@
 --
 -- KEYS  2.. for each claim: lock, fence
 -- ARGV  2.. for each claim: "OWNER TOKEN", lease in ms
--- Returns  call, run, mark or '', a character for each claim: 1 extended, 0 absent; generation, '0'
+-- Returns  request id, run id, loss id or '', a character per claim (1 extended, 0 absent), generation, '0'
 local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen')
 if m[1] ~= run then
   return {ARGV[1], run, mark(), '', '0', '0'}

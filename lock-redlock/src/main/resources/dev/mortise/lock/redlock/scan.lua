@@ -1,7 +1,7 @@
--- One page of the lock keys at this server.
+-- Reads one page of the lock keys at this server.
 --
 -- ARGV  2 cursor, 3 pattern
--- Returns  call, run, the next cursor; then for each lock: its key, "OWNER TOKEN", rest in ms
+-- Returns  request id, run id, the next cursor; then for each lock: its key, "OWNER TOKEN", remaining lease in ms
 local page = call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', 1000)
 local reply = {ARGV[1], run, page[1]}
 for _, key in ipairs(page[2]) do

@@ -32,13 +32,13 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 
-/** What clocks can do: those of servers let two hold the lock, and a token makes it harmless; those of clients nothing. */
+/** A step of a server's clock can cause two holders, which tokens make harmless. Wrong client clocks cause no harm. */
 @RealTime
 class ClockTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
     private final Holds holds = new Holds();
 
-    /** A resource that refuses, at reads and writes, every token smaller than the largest it has seen. */
+    /** A fenced resource, which rejects every token that is smaller than the largest it has seen. */
     private static final class Resource {
         private long largest;
 
@@ -49,8 +49,8 @@ class ClockTest {
     }
 
     /**
-     * The published critique: the clock of a server jumps, a second client gets a majority with its help, and both believe
-     * that they hold the lock. Five servers; the first client has it at A, B, C; C's clock jumps; the second gets C, D, E.
+     * Reproduces the published critique of Redlock, in which a server's clock jump causes two holders. The first client
+     * has the lock at servers A, B and C. The clock of C jumps, and the second client gets C, D and E.
      */
     @Test
     void clockJumpLetsTwoHoldItAndTheResourceRefusesTheOlder() throws InterruptedException {
@@ -63,7 +63,7 @@ class ClockTest {
             five.servers.get(3).signal("CONT");
             five.servers.get(4).signal("CONT");
             await().atMost(Duration.ofSeconds(20)).until(() -> {
-                // What they were asked meanwhile has arrived by now.
+                // Delete the keys that delayed proposals created after the servers resumed.
                 five.servers.get(3).ask("DEL", Deployment.lockKey("x"));
                 five.servers.get(4).ask("DEL", Deployment.lockKey("x"));
                 five.servers.get(2).ask("PEXPIRE", Deployment.lockKey("x"), "1");
@@ -77,7 +77,7 @@ class ClockTest {
             assertThat(resource.accepts(first.token)).isTrue();
             assertThat(resource.accepts(younger)).isTrue();
             assertThat(resource.accepts(first.token)).as("the older").isFalse();
-            // Nor does the older come back to life.
+            // The older lease cannot be renewed either.
             assertThat(one.renew(List.of(first.grant)).live()).isEmpty();
             holds.judge(true);
         }
@@ -87,7 +87,7 @@ class ClockTest {
         return client.holder("x").orElseThrow().token();
     }
 
-    /** The other half of it: the holder sleeps through the end of its lease, and writes when it wakes. */
+    /** Reproduces the critique's other case: the holder is paused beyond the end of its lease, and then writes. */
     @Test
     void pausedHolderIsRefusedByTheResource() throws InterruptedException {
         try (Deployment five = Deployment.five()) {
@@ -105,8 +105,8 @@ class ClockTest {
     }
 
     /**
-     * Servers' clocks step by minutes, both ways, all the time: two may hold it, tokens are unique and grow. A key that
-     * would live longer by such a step is cut to a longest lease, so that it is granted again soon.
+     * The servers' clocks keep stepping by minutes in both directions. There may be two holders, but tokens are unique
+     * and grow. A key that a step would prolong is cut to the longest lease, so the lock is soon granted again.
      */
     @Test
     @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK")
@@ -153,9 +153,9 @@ class ClockTest {
         return Long.valueOf((String) ((List<?>) server.ask("TIME")).get(0));
     }
 
-    // ------------------------------------------------------------------------------------------------- clients' clocks
+    // ---- Client clocks
 
-    /** The client's half with a wall clock of its own. */
+    /** A protocol client with its own wall clock. */
     private static final class Client implements AutoCloseable {
         final Connections connector = new Connections();
         final Protocol protocol;
@@ -201,11 +201,11 @@ class ClockTest {
         return System.currentTimeMillis() * 1000;
     }
 
-    /** Clients propose the very same token at the same time: it is granted to one of them at most. */
+    /** Two clients propose the same token at the same time. At most one of them gets it. */
     @Test
     void sameTokenIsProposedByTwo() throws Exception {
         try (Deployment five = patient()) {
-            // Beyond the floor of the new deployment, and the same for all.
+            // Both clients use the same token, which is above the new deployment's floor.
             long floor = Long.parseLong((String) five.servers.get(0).ask("HGET", "mortise:redlock", "floor"));
             long[] token = {floor};
             int granted = 0;
@@ -214,7 +214,7 @@ class ClockTest {
                 long same = token[0];
                 String name = "same-" + i % 3;
                 Map<Long, String> tokens = new ConcurrentHashMap<>();
-                // New ones each time, which have not seen any token.
+                // Each round has new clients, which have not seen any token.
                 try (Client a = new Client(five, () -> same);
                         Client b = new Client(five, () -> same)) {
                     List<CompletableFuture<Boolean>> both = new ArrayList<>();
@@ -248,7 +248,7 @@ class ClockTest {
         }
     }
 
-    /** Clients' clocks are minutes and years apart, and step: tokens grow, and nobody is kept out. */
+    /** The clients' clocks are minutes or years apart, and step. Tokens still grow, and every client gets the lock. */
     @Test
     void clocksOfClientsAreWrong() throws Exception {
         try (Deployment five = patient()) {
@@ -274,7 +274,7 @@ class ClockTest {
                     assertThat(outcome).as("client %s", who).isInstanceOf(Outcome.Granted.class);
                     long token = ((Outcome.Granted) outcome).token();
                     assertThat(token).isGreaterThan(last);
-                    // A clock that is years ahead does not take the tokens with it.
+                    // A clock that is years ahead does not pull the tokens along.
                     assertThat(token).isLessThan(wall() + 3 * TokenSource.AHEAD_MICROS);
                     last = token;
                     assertThat(clients[who].protocol.release("x", "o" + i).get(60, TimeUnit.SECONDS))
@@ -288,7 +288,7 @@ class ClockTest {
         }
     }
 
-    /** When time is over and nobody was found to hold it, that is no answer, and not "held". */
+    /** An attempt that runs out of time without finding a holder fails, instead of reporting "held". */
     @Test
     void noTimeIsNotHeld() throws Exception {
         assertThatThrownBy(() -> outOfTime(Answer.STALE))
@@ -297,7 +297,7 @@ class ClockTest {
         assertThat(outOfTime(Answer.HELD)).isInstanceOf(Outcome.Held.class);
     }
 
-    /** What comes of an acquire whose time is over when the servers have answered, all the same. */
+    /** Runs an acquire against servers that all give this response, after the attempt's time has run out. */
     private static Outcome outOfTime(Answer answer) throws Exception {
         AtomicLong ticker = new AtomicLong();
         Node node = (Node) Proxy.newProxyInstance(

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** What things cost, counted by the servers: commands, connections, threads. */
+/** Counts the commands, connections and threads that the backend uses. */
 class CostTest {
     private static final Duration LEASE = Duration.ofMinutes(5);
     private static final Duration PATIENT = Duration.ofMinutes(1);
@@ -34,10 +34,10 @@ class CostTest {
 
     @BeforeAll
     static void open() {
-        // Exact counts on a busy machine: nobody is to lose patience.
+        // Long time limits keep the counts exact on a busy machine.
         five = new Deployment(5).option("attempt", "1m").option("longest-lease", "10m");
         five.initialise();
-        // A release whose script a server has to be taught comes after the next acquire there.
+        // Load the scripts. A release that is resent after NOSCRIPT would arrive after the next acquire.
         for (RedisServer server : five.servers) {
             for (Script script : Script.values()) {
                 server.ask("SCRIPT", "LOAD", script.text());
@@ -57,7 +57,7 @@ class CostTest {
                 .orElseThrow();
     }
 
-    /** Nothing is under way any more: a fan-out is over for the client when a majority has answered. */
+    /** Waits until no request is in flight. A call returns as soon as a majority has responded. */
     private static void settle() {
         List<List<Long>> before = new ArrayList<>();
         await().atMost(Duration.ofSeconds(60))
@@ -98,7 +98,7 @@ class CostTest {
         holds.judge(false);
     }
 
-    /** A client whose clock is behind the tokens of others proposes twice, once; then it keeps up. */
+    /** A client whose clock is behind the others' tokens needs a second round only once, and then keeps up. */
     @Test
     void oneCallAlsoWhereOthersHaveFastClocks() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
@@ -114,7 +114,8 @@ class CostTest {
             holds.release(b, holds.take(b, "turns", LEASE).orElseThrow());
         }
         settle();
-        // Two calls for each of forty; a second proposal here and there, by a client that lags by the time of a turn.
+        // Forty acquires and releases take 80 requests. A client whose token lags behind the other's occasionally needs
+        // a second round.
         assertThat(max("evalsha")).isBetween(80L, 120L);
         holds.judge(false);
     }
@@ -132,12 +133,14 @@ class CostTest {
         assertThat(a.renew(grants).live()).hasSize(1000);
         all("evalsha", 1);
         all("eval", 0);
-        // A server that had the token of another name behind it may have missed one of the thousand.
+        // A server may lack a few claims, if their tokens were overtaken by those of other names.
         assertThat(counts("pexpire")).allMatch(calls -> calls > 900 && calls <= 1000);
         grants.forEach(grant -> a.release(grant.claim()));
     }
 
-    /** Four processes' worth of clients that want one lock: few calls go to losers. */
+    /**
+     * Four clients with four threads each compete for one lock. Refused attempts add only a bounded number of requests.
+     */
     @Test
     void fewCallsUnderContention() throws InterruptedException {
         List<LockClient> clients = new ArrayList<>();
@@ -174,7 +177,7 @@ class CostTest {
         }
     }
 
-    /** A client costs each server one connection, and itself two threads and the engine's. */
+    /** A client has one connection to each server, and two threads besides the engine's. */
     @Test
     void connectionsAndThreads() throws Exception {
         Set<Thread> before = Thread.getAllStackTraces().keySet();
@@ -215,7 +218,10 @@ class CostTest {
         return Integer.parseInt(server.info("clients").get("connected_clients"));
     }
 
-    /** An idle client of one lease: one call a server at a third of the lease. The state check is much rarer here. */
+    /**
+     * An idle client with one lease sends one request per server every third of the lease. The state check is much
+     * rarer here.
+     */
     @Test
     @Slow("request counts over several leases")
     void idleCostsNothing() throws Exception {
@@ -232,7 +238,7 @@ class CostTest {
         }
     }
 
-    /** A day after the last use nothing of a name is left: each key of it has its end. */
+    /** Every key of a name expires within a day of its last use. */
     @Test
     @RealTime
     void nothingGrows() throws InterruptedException {

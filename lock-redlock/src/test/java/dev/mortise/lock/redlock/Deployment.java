@@ -16,7 +16,10 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** Servers of a test's own, a proxy in front of each, and its clients. For any thread. */
+/**
+ * A test deployment: servers, a proxy in front of each, and the clients that the test opens. Any thread may open
+ * clients.
+ */
 final class Deployment implements AutoCloseable {
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
@@ -25,7 +28,7 @@ final class Deployment implements AutoCloseable {
     private final List<LockBackend> clients = Collections.synchronizedList(new ArrayList<>());
     private final Map<String, String> options = new TreeMap<>();
 
-    /** Starts so many servers with these settings; no client has seen them. */
+    /** Starts this many servers with these settings, without initialising them. */
     Deployment(int servers, String... settings) {
         for (int i = 0; i < servers; i++) {
             add(new RedisServer(settings));
@@ -41,14 +44,14 @@ final class Deployment implements AutoCloseable {
         }
     }
 
-    /** Five servers, initialised by an operator. */
+    /** Starts five servers and initialises them. */
     static Deployment five(String... settings) {
         Deployment deployment = new Deployment(5, settings);
         deployment.initialise();
         return deployment;
     }
 
-    /** Three servers that keep their data through a restart, with a longest lease of 3 s, initialised by an operator. */
+    /** Starts and initialises three servers that keep their data through a restart, with a longest lease of 3 s. */
     static Deployment threeDurable() {
         Deployment deployment = new Deployment(3, "--appendonly", "yes", "--appendfsync", "always")
                 .option("attempt", "1s")
@@ -81,7 +84,7 @@ final class Deployment implements AutoCloseable {
         return Opening.of(uri(), context(CALL_TIMEOUT)).initialise();
     }
 
-    /** As {@link #uri}, but without the proxies. */
+    /** Returns the URI that bypasses the proxies. */
     String direct() {
         StringBuilder uri = new StringBuilder("redlock://");
         servers.forEach(s -> uri.append(uri.length() > 10 ? "," : "").append("127.0.0.1:" + s.port()));
@@ -109,7 +112,7 @@ final class Deployment implements AutoCloseable {
         return BackendContext.of(System::nanoTime, callTimeout);
     }
 
-    /** A client as another process would have. */
+    /** Opens an independent client, as another process would. */
     LockBackend client() {
         return client(CALL_TIMEOUT);
     }
@@ -128,7 +131,7 @@ final class Deployment implements AutoCloseable {
         return server.ask("HGET", StoredLayout.META, "mrun") instanceof String run && !run.isEmpty();
     }
 
-    /** Commands of this name that all servers ran, inside of scripts too. */
+    /** Returns how often this command has run at all servers together, including calls inside scripts. */
     long calls(String command) {
         return servers.stream()
                 .mapToLong(s -> s.calls().getOrDefault(command, 0L))

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Five servers, of which any two fail in every way, and what of it the backend promises to survive. */
+/** Injects each kind of fault into any two of five servers, and checks that the backend keeps its guarantees. */
 @RealTime
 class FaultTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
@@ -66,7 +66,10 @@ class FaultTest {
         return pairs.stream();
     }
 
-    /** A majority is enough for a grant; whose servers are the ones that fail then has less than a majority left. */
+    /**
+     * Acquires the lock at all five servers. A grant at a bare majority would not survive the failure of two of its
+     * servers.
+     */
     private Hold atAllFive(LockBackend client, String name) throws InterruptedException {
         while (true) {
             Hold hold = holds.sure(client, name, LEASE);
@@ -80,7 +83,7 @@ class FaultTest {
         }
     }
 
-    /** A lock taken before, one taken after, and one held by another: all as if nothing had happened. */
+    /** Injects the fault into two servers, and checks that renewals, refusals, releases and new grants still work. */
     private void worksWithout(List<Integer> two, Consumer<Integer> fault) throws InterruptedException {
         LockBackend a = five.client();
         LockBackend b = five.client();
@@ -102,7 +105,7 @@ class FaultTest {
         holds.judge(false);
     }
 
-    /** The connections are reset and no new ones are taken: what a killed server looks like. */
+    /** The proxies reset their connections and refuse new ones, as a killed server would. */
     @ParameterizedTest
     @MethodSource("anyTwo")
     void anyTwoAreGone(List<Integer> two) throws InterruptedException {
@@ -118,14 +121,16 @@ class FaultTest {
         worksWithout(two, i -> five.servers.get(i).signal("STOP"));
     }
 
-    /** The scripts run, and nobody hears of it. */
+    /** The scripts run, but their responses never arrive. */
     @ParameterizedTest
     @MethodSource("anyTwo")
     void repliesOfAnyTwoAreLost(List<Integer> two) throws InterruptedException {
         worksWithout(two, i -> five.proxies.get(i).replies(TcpProxy.Mode.DROP));
     }
 
-    /** Replies that vanish in the middle of a connection, which goes on: no answer is taken for another call's. */
+    /**
+     * Some responses are dropped on connections that stay open. No later response may be matched to the wrong request.
+     */
     @Test
     void answersAreNotMixedUp() throws InterruptedException {
         LockBackend a = five.client();
@@ -133,12 +138,12 @@ class FaultTest {
         Hold held = atAllFive(b, "mixed");
         for (int round = 0; round < 20; round++) {
             five.proxies.forEach(p -> p.replies(TcpProxy.Mode.DROP));
-            // Its own answers are lost: yes, five times.
+            // All five servers accept this acquire, but their responses are dropped.
             Thread asks = new Thread(() -> {
                 try {
                     a.acquire(Holds.claim("free", LEASE), Duration.ZERO);
                 } catch (LockStoreException | InterruptedException e) {
-                    // As expected.
+                    // The dropped responses may make this acquire fail.
                 }
             });
             asks.start();
@@ -148,14 +153,14 @@ class FaultTest {
             try {
                 assertThat(holds.take(a, "mixed", LEASE)).isEmpty();
             } catch (LockStoreException e) {
-                // No answer is right, too.
+                // A failure is also correct; only a grant would be wrong.
             }
             asks.join();
         }
         assertThat(holds.release(b, held)).isTrue();
     }
 
-    /** Fewer than a majority: never "held", but who does not answer and why, in time. */
+    /** Without a majority, a call fails in time with each server's reason, and never reports "held". */
     @Test
     void withoutAMajorityThereIsNoAnswer() throws InterruptedException {
         LockBackend a = five.client();
@@ -194,7 +199,10 @@ class FaultTest {
         holds.judge(false);
     }
 
-    /** The replies of two are lost and two refuse: nothing of it keeps the next from the lock. */
+    /**
+     * Two servers' responses are lost, and two others refuse connections. After its release, the failed attempt does
+     * not block the next client.
+     */
     @Test
     void failedAttemptLeavesNothing() throws InterruptedException {
         LockBackend a = five.client();
@@ -207,7 +215,7 @@ class FaultTest {
         var claim = Holds.claim("leaves", LEASE);
         LockStoreException e = catchThrowableOfType(LockStoreException.class, () -> a.acquire(claim, Duration.ZERO));
         assertThat(e.mayHaveTakenEffect()).isTrue();
-        assertThatThrownBy(() -> a.release(claim)).isInstanceOf(LockStoreException.class); // What the engine does.
+        assertThatThrownBy(() -> a.release(claim)).isInstanceOf(LockStoreException.class); // The engine would do this.
         for (int i = 0; i < 5; i++) {
             five.proxies.get(i).heal();
             five.proxies.get(i).cut();
@@ -219,14 +227,14 @@ class FaultTest {
         holds.sure(b, "leaves", LEASE);
     }
 
-    /** A request that is under way when its owner gives up arrives in front of its release, and takes nothing. */
+    /** A proposal that is still in flight when its attempt ends arrives before its release, so it leaves no key. */
     @Test
     void lateRequestIsFollowedByItsRelease() throws InterruptedException {
         LockBackend a = five.client();
         LockBackend b = five.client();
         String name = "late-" + System.nanoTime();
         Hold held = atAllFive(b, name);
-        // Two get it late; the others say that it is held.
+        // Two servers get the proposal late, and the others report that the lock is held.
         five.proxies.get(3).requests(TcpProxy.Mode.HOLD);
         five.proxies.get(4).requests(TcpProxy.Mode.HOLD);
         assertThat(holds.take(a, name, LEASE)).isEmpty();
@@ -243,7 +251,7 @@ class FaultTest {
                         .containsOnlyNulls());
     }
 
-    /** Without its scripts a server is given them again, and nothing is lost. */
+    /** A server that has lost its cached scripts gets them again, and no call fails. */
     @Test
     void scriptsAreFlushed() throws InterruptedException {
         LockBackend a = five.client();
@@ -259,8 +267,8 @@ class FaultTest {
     }
 
     /**
-     * The connections break at any moment, again and again. A release that does not reach a server is sent once more, so
-     * that what it should have ended keeps nobody out for a lease.
+     * Connections break repeatedly. A release that misses a server is retried, so that its key does not block others
+     * until the lease ends.
      */
     @Test
     void connectionsBreak() throws InterruptedException {

@@ -25,9 +25,11 @@ import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 
-/** Five servers for the kit, with all that may befall them. */
+/** The kit's store of five servers, with their faults. */
 final class FiveServers implements Store, Faults {
-    /** As short as it may be: so long a server that has lost its memory does not vote. */
+    /**
+     * The longest lease is as short as possible, because a server that has lost its state does not vote for that long.
+     */
     private static final Duration LONGEST = Duration.ofSeconds(4);
 
     private static final Duration ATTEMPT = Duration.ofSeconds(1);
@@ -37,14 +39,14 @@ final class FiveServers implements Store, Faults {
             .option("attempt", ATTEMPT.toMillis() + "ms")
             .option("longest-lease", LONGEST.toSeconds() + "s");
 
-    /** Null for none. */
+    /** Wraps each node to add a deliberate bug; null for none. */
     private final UnaryOperator<Node> mistake;
 
     FiveServers() {
         this(null);
     }
 
-    /** With a mistake in how clients take what servers say. */
+    /** Creates a store whose clients have a deliberate bug in how they handle the servers' responses. */
     FiveServers(UnaryOperator<Node> mistake) {
         this.mistake = mistake;
         for (int i = 0; i < 5; i++) {
@@ -128,7 +130,7 @@ final class FiveServers implements Store, Faults {
         deployment.proxies.forEach(p -> p.delayReplies(by));
     }
 
-    /** The next request that each of the servers gets is answered by a reset. */
+    /** Makes each proxy reset the connection instead of delivering the next response. */
     @Override
     public BooleanSupplier loseReply() {
         List<BooleanSupplier> lost = deployment.proxies.stream()
@@ -138,8 +140,9 @@ final class FiveServers implements Store, Faults {
     }
 
     /**
-     * At the doors of all five, for every name: scripts wait, the clocks go on, and connections still open. The kit
-     * lets go before a client gives up a server, unless the machine is slow; what was sent by then still waits there.
+     * Pauses the scripts of all names at all five servers. Clocks keep running, and connections still open. The kit
+     * ends the pause before a client times out, unless the machine is slow; requests that were already sent then still
+     * run later.
      */
     @Override
     public Optional<AutoCloseable> holdUp(String name) {
@@ -186,9 +189,12 @@ final class FiveServers implements Store, Faults {
         awaitVotes();
     }
 
-    /** Until each of them votes again. One that has lost its memory joins when it is asked, and stays out for a longest lease. */
+    /**
+     * Waits until every server votes again. A server that has lost its state is readmitted when a client uses it, and
+     * votes one longest lease later.
+     */
     private void awaitVotes() {
-        // A client does not open while the first of all joins.
+        // A connect can fail while the servers are being restored.
         LockBackend client = await().atMost(Duration.ofMinutes(1))
                 .ignoreExceptionsInstanceOf(LockStoreException.class)
                 .until(

@@ -88,7 +88,10 @@ class LibraryVersionsTest {
         }
     }
 
-    /** Apart, so that {@link Application} loads without the libraries. */
+    /**
+     * Uses the application's Redisson clients. This is a separate class, so that {@link Application} loads without the
+     * libraries.
+     */
     private static final class OwnClients {
         static void run(String uri) throws InterruptedException {
             List<RedissonClient> clients = new ArrayList<>();

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A user with exactly the rights that the page prints, and a password in a file. */
+/** Tests a user with exactly the permissions that {@code docs/stores/redlock.md} lists, and a password in a file. */
 @RealTime
 class LoginTest {
     private final Deployment deployment = Deployment.threeDurable();
@@ -78,7 +78,7 @@ class LoginTest {
                 server -> assertThat((List<?>) server.ask("ACL", "LOG")).isEmpty());
     }
 
-    /** The page of release da8d26c printed neither right. */
+    /** Users that were set up for an earlier version lack both permissions. */
     @Test
     void replacementWorksWithoutPingAndHkeys() throws Exception {
         askAll("ACL SETUSER app -ping -hkeys");

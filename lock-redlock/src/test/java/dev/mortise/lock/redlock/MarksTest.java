@@ -15,7 +15,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Marks on servers that disagree. The kit covers servers that keep their data. */
+/** Tests marks on servers that disagree. The kit covers servers that keep their data. */
 @RealTime
 class MarksTest {
     private static final String KEY = StoredLayout.mark("job");
@@ -32,7 +32,9 @@ class MarksTest {
         return client.advance(Claim.of("job", UUID.randomUUID().toString(), Duration.ofSeconds(1)), from, to);
     }
 
-    /** One server with the mark refuses the slot, and the refused call leaves the lagging servers as they are. */
+    /**
+     * One server that still has the mark vetoes the advance, and the refused call does not change the lagging servers.
+     */
     @Test
     void oneServerKeepsTheMark() {
         assertThat(advance(9, 10)).isEmpty();
@@ -45,7 +47,7 @@ class MarksTest {
                         server -> assertThat((String) server.ask("GET", KEY)).startsWith("11 "));
     }
 
-    /** The documented limit: without a server that has the mark, the slot is free again. */
+    /** This is the documented limit: if no server with the mark responds, the same advance succeeds again. */
     @Test
     void markIsLostWithItsLastServer() {
         assertThat(advance(9, 10)).isEmpty();

@@ -26,7 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Only servers that were admitted on purpose vote. Servers 0 to 2 are the members, and server 3 is new. */
+/** Only servers that were explicitly admitted vote. Servers 0 to 2 are the members, and server 3 is new. */
 @RealTime
 class MembershipTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
@@ -68,7 +68,7 @@ class MembershipTest {
         }
     }
 
-    /** A holder with the old list that cannot reach server 1, so that its lease stands on 0 and 2. */
+    /** Opens a client with the old members that cannot reach server 1, so that its leases depend on servers 0 and 2. */
     private LockBackend holderWithoutServer1() throws Exception {
         TcpProxy dead = new TcpProxy(server(1).port());
         dead.refuse(true);
@@ -82,7 +82,7 @@ class MembershipTest {
                 holds.renew(holder, hold);
                 holds.take(rival, "x", LEASE);
             } catch (LockStoreException e) {
-                // No majority is a safe result.
+                // A failure for lack of a majority is safe.
             }
             holds.judge(false);
             return true;
@@ -165,7 +165,7 @@ class MembershipTest {
         holds.sure(client(uri(0, 1, 3)), "x", LEASE);
     }
 
-    /** No server of the old list knows of the replacement any more, so that list is the deployment again. */
+    /** No server of the old list still knows of the replacement, so that list becomes the deployment again. */
     @Test
     void newServerTakesNoMemberFromARestoredOldMembership() throws Exception {
         replaceServer2(false);
@@ -299,7 +299,7 @@ class MembershipTest {
         assertThat(Deployment.hasState(server(3))).isFalse();
     }
 
-    /** Release b0ef2bb readmits a server without a generation. */
+    /** A client of layout 1 readmits a server without a generation. */
     @Test
     void memberThatAnOldClientReadmittedVotes() throws Exception {
         server(0).ask("HDEL", StoredLayout.META, "gen");

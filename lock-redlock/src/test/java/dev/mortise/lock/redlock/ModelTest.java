@@ -29,8 +29,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
 /**
- * The model of a server gives the same answers as the scripts in a real one, to the same calls in random order. Answers
- * that are readings of a clock may differ by the time that a call takes.
+ * Sends the same random requests to {@link ModelServer} and to the scripts in a real server, and compares the
+ * responses. Clock readings may differ by the time that a request takes.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ModelTest {
@@ -39,7 +39,7 @@ class ModelTest {
     private static final Terms OTHERS = new Terms(20_001, 600_000);
     private static final long DAY = 86_400_000_000L;
 
-    /** How far two readings of the clocks may be apart; leases here are long, so that none ends meanwhile. */
+    /** How far two clock readings may differ. The leases are longer, so that none ends during the test. */
     private static final long TOLERANCE_MILLIS = 60_000;
 
     private final RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always");
@@ -49,7 +49,7 @@ class ModelTest {
         server.close();
     }
 
-    /** The simplest way to a server: a connection for each call. */
+    /** A minimal transport that opens a connection for each request. */
     private final class PlainWire implements Transport {
         @Override
         public String name() {
@@ -80,7 +80,7 @@ class ModelTest {
         SplittableRandom random = new SplittableRandom(4);
         RedisNode real = new RedisNode(new PlainWire(), new RedisNode.Twins());
         ModelServer model = new ModelServer("run0", () -> System.currentTimeMillis() * 1000, DAY / 1000, Mutant.NONE);
-        // The marks differ in their text; the model's is known by the real one.
+        // Maps each real loss id to the model's, because their texts differ.
         Map<String, String> marks = new TreeMap<>();
         Map<String, Integer> answers = new TreeMap<>();
         int restarts = 0;
@@ -214,7 +214,7 @@ class ModelTest {
                     answers.merge("enrolled " + its, 1, Integer::sum);
                 }
                 case 14 -> {
-                    // As if it had expired.
+                    // Delete a key, as if it had expired.
                     boolean key = random.nextBoolean();
                     Object unused = server.ask(
                             "DEL", "mortise:redlock:" + (key ? "lock:" : "fence:") + StoredLayout.encode(name));
@@ -256,7 +256,7 @@ class ModelTest {
         assertThat(Math.abs(ours - its)).as(said).isLessThan(TOLERANCE_MILLIS);
     }
 
-    /** The same mark as long as it is the same loss, and another one for another loss, in both. */
+    /** Asserts that the model reports a loss whenever the server does, and the same loss id for the same loss. */
     private static void sameMark(Map<String, String> marks, String its, String ours, String said) {
         assertThat(ours == null).as(said).isEqualTo(its == null);
         if (its != null) {

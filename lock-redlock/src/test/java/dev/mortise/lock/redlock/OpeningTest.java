@@ -45,7 +45,7 @@ import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
-/** What a client checks before it locks, and what it says. */
+/** Tests the checks at connect, and their error messages. */
 class OpeningTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
     private final Holds holds = new Holds();
@@ -83,7 +83,10 @@ class OpeningTest {
                 .hasMessageContaining(says);
     }
 
-    /** As a balancer does whose server is gone: that is as good as no connection, and waits for no timeout. */
+    /**
+     * A load balancer without a server accepts connections and resets them. The request fails without waiting for a
+     * timeout.
+     */
     @Test
     void connectionsThatAreTakenAndResetAreNoAnswer() throws Exception {
         try (ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
@@ -119,12 +122,12 @@ class OpeningTest {
                     .isInstanceOf(LockStoreException.class)
                     .hasMessageContaining("same server as")
                     .hasMessageContaining("independent");
-            // With another database it is still one server.
+            // The duplicate is also detected with another database.
             assertThatThrownBy(() -> open(uri + "/3", Map.of())).hasMessageContaining("same server as");
         }
     }
 
-    /** An address that comes to lead to another's server has no vote of its own. */
+    /** An address that starts to lead to another listed server gets no vote of its own. */
     @Test
     @RealTime
     void addressThatMovesToAnotherServerHasNoVote() throws Exception {
@@ -134,7 +137,7 @@ class OpeningTest {
             holds.release(a, holds.sure(a, "x", LEASE));
             int port = three.servers.get(0).port();
             three.servers.get(0).kill();
-            // In its place something that leads to the second one.
+            // A relay at the first server's port forwards to the second server.
             try (java.net.ServerSocket door =
                     new java.net.ServerSocket(port, 50, java.net.InetAddress.getLoopbackAddress())) {
                 relay(door, three.servers.get(1).port());
@@ -165,7 +168,7 @@ class OpeningTest {
                             try {
                                 way[0].getInputStream().transferTo(way[1].getOutputStream());
                             } catch (java.io.IOException e) {
-                                // The other end is gone.
+                                // One side has closed the connection.
                             }
                         });
                         copy.setDaemon(true);
@@ -173,7 +176,7 @@ class OpeningTest {
                     }
                 }
             } catch (java.io.IOException e) {
-                // The door is closed.
+                // The test has closed the listener.
             }
         });
         thread.setDaemon(true);
@@ -198,7 +201,7 @@ class OpeningTest {
         }
     }
 
-    /** A user with exactly the rights that the docs page lists. */
+    /** The permissions that {@code docs/stores/redlock.md} lists are sufficient. */
     @Test
     void leastRights() throws InterruptedException {
         try (Deployment three = new Deployment(3)) {
@@ -250,7 +253,7 @@ class OpeningTest {
         }
     }
 
-    /** TLS, with servers that take nothing else from this user's point of view, and a certificate that is not trusted. */
+    /** TLS uses the JVM's default trust store: the servers' certificate is rejected until that store contains it. */
     @Test
     @Slow("TLS configuration")
     void tls(@TempDir Path folder) throws Exception {
@@ -282,7 +285,7 @@ class OpeningTest {
                         .split(" ", -1)));
                 uri.append(i == 0 ? "" : ",").append("localhost:").append(port);
             }
-            // The first handshake of this JVM takes a busy machine longer than a server may.
+            // Retry, because a JVM's first handshake can time out on a busy machine.
             Throwable untrusted = await().until(
                             () -> catchThrowable(
                                     () -> RedlockLocks.initialise(uri.toString(), Map.of("password", "s3cret"))),
@@ -309,7 +312,7 @@ class OpeningTest {
                 try (LockBackend a = open(uri.toString(), Map.of("password", "s3cret"))) {
                     assertThat(holds.release(a, holds.sure(a, "x", LEASE))).isTrue();
                 }
-                // Without TLS the same ports are no Redis.
+                // A client without TLS cannot use these ports.
                 assertThatThrownBy(
                                 () -> open(uri.toString().replace("redlocks", "redlock"), Map.of("password", "s3cret")))
                         .isInstanceOf(LockStoreException.class)
@@ -323,7 +326,7 @@ class OpeningTest {
         }
     }
 
-    /** The application's own clients, where they do not repeat what has no answer. */
+    /** The application's own clients are accepted only if they do not retry commands. */
     @Test
     void ownClients() throws InterruptedException {
         try (Deployment three = new Deployment(3)) {
@@ -375,7 +378,7 @@ class OpeningTest {
         }
     }
 
-    /** What an operator calls; the command line prints the lines. */
+    /** Tests the operator's API, whose result lines the CLI prints. */
     @Test
     void operator() {
         try (Deployment three = new Deployment(3)) {

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class PublicApiTest {
 
-    /** No public type or member comes, goes or changes without its line in {@code public-api.txt}. */
+    /** Every change to a public type or member must be recorded in {@code public-api.txt}. */
     @Test
     void isReviewed() throws IOException {
         PublicApi.assertReviewed(RedlockLocks.class);

@@ -13,7 +13,7 @@ import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
-/** The kit on {@link RedlockLocks#over}. */
+/** Runs the kit against {@link RedlockLocks#over}. */
 @Slow("a second run of the whole kit on this store")
 class RedlockOverRedissonTckTest extends StoreTck {
     @Override
@@ -25,7 +25,7 @@ class RedlockOverRedissonTckTest extends StoreTck {
     private static LockBackend connect(FiveServers store, BackendContext context, Consumer<Runnable> onClose) {
         List<RedissonClient> clients = new ArrayList<>();
         for (int port : store.ports()) {
-            // Small pools: the kit opens about a hundred Redisson clients at once.
+            // The pools are small, because the kit opens about a hundred Redisson clients at once.
             Config config = new Config().setThreads(1).setNettyThreads(1);
             config.useSingleServer()
                     .setAddress("redis://127.0.0.1:" + port)

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Options {@code trust} and {@code identity}, against servers that require a client certificate. */
+/** Tests the options {@code trust} and {@code identity} against servers that require a client certificate. */
 @Slow("TLS configuration")
 class RedlockTlsTest {
     private static final String PASSWORD = "s3cret";

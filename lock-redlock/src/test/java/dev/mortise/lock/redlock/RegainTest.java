@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A lease gets back the servers that lack it, but an ended one is not revived. */
+/** A live lease regains the servers that lack its key, but an ended lease is not revived. */
 @RealTime
 class RegainTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
@@ -48,7 +48,7 @@ class RegainTest {
         return hold;
     }
 
-    /** A losing rival has one server when the lock is granted, and leaves a larger fence there. */
+    /** A losing rival holds one server when the lock is granted, and leaves a larger fence there. */
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2})
     void contendedLeaseSurvivesTheLossOfAnotherServer(int contended) throws Exception {

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Servers restart as they do in maintenance, and no operator repairs anything. */
+/** Servers restart as they do during maintenance, and the clients recover without an operator. */
 @RealTime
 class RestartTest {
     private static final Duration LEASE = Duration.ofSeconds(3);
@@ -45,7 +45,7 @@ class RestartTest {
     @Test
     void oneShortLivedClientReadmitsARestartedServer() throws Exception {
         three.servers.get(0).restart();
-        // A busy machine can delay the restarted server's response beyond the end of a client.
+        // Retry, because on a busy machine the restarted server may respond only after the client has closed.
         await().atMost(SOON).until(() -> {
             runOnce();
             return Deployment.hasState(three.servers.get(0));
@@ -118,7 +118,10 @@ class RestartTest {
         runOnce();
     }
 
-    /** While one server is out, a renewal needs both others. They do not sync to disk, which a busy machine can stall. */
+    /**
+     * While one server cannot vote, a renewal needs both others. The servers do not sync to disk, because that can
+     * stall on a busy machine.
+     */
     @Test
     void leasesSurviveARollingRestart() throws Exception {
         try (Deployment inMemory = new Deployment(3).option("longest-lease", "8s")) {

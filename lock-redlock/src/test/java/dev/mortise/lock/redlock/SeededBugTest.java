@@ -14,10 +14,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.Test;
 
-/** A mistake that is put into the protocol, and what of the kit finds it; see {@link Seeds}. */
+/** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
 @Slow("tests the kit, not the store")
 class SeededBugTest {
-    /** A server that has accepted an attempt's earlier token is taken to have accepted the next one, too. */
+    /** The client counts a server's vote for an attempt's earlier token as a vote for the next token too. */
     @Test
     void aGrantThatCountsDifferentTokens() throws Exception {
         Seeds.assertFound(

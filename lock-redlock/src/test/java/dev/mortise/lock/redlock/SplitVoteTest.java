@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** "Held" means that somebody else has the lock. */
+/** A split vote must not be reported as "held" while no other owner has the lock. */
 @RealTime
 class SplitVoteTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
@@ -41,7 +41,7 @@ class SplitVoteTest {
         three.close();
     }
 
-    /** Waiters that keep polling overloaded servers split every vote, so that none gets the lock. */
+    /** Waiters that keep polling overloaded servers would split every vote, so that none gets the lock. */
     @Test
     void slowRefusalsLengthenTheRetryDelay() throws Exception {
         LockBackend client = three.client(Duration.ofSeconds(10));
@@ -55,7 +55,7 @@ class SplitVoteTest {
         assertThat(pause).isBetween(Duration.ofMillis(250), Duration.ofSeconds(1));
     }
 
-    /** Each client is nearer to another server. */
+    /** The proxies' delays make a different server respond first for different clients. */
     @ParameterizedTest
     @ValueSource(strings = {"all up", "one killed", "one paused"})
     void oneOfFourSimultaneousCallersWins(String servers) throws Exception {
@@ -116,7 +116,7 @@ class SplitVoteTest {
         three.proxies.forEach(TcpProxy::heal);
         three.proxies.forEach(TcpProxy::cut);
         await().ignoreExceptions().until(() -> !client.release(failed));
-        // The client's retries of that release are over.
+        // Wait until the client's retries of that release are over.
         await().during(Duration.ofMillis(1500)).until(() -> client.holder("x").isEmpty());
         three.servers.forEach(s -> s.ask("SET", Deployment.lockKey("x"), failed.owner() + " 1", "PX", "30000"));
         assertThat(holds.take(client, "x", LEASE)).isPresent();

@@ -19,7 +19,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Servers that lose their memory, or come back with an old one, while locks are held. */
+/** Tests servers that lose their state, or restart with old data, while locks are held. */
 @RealTime
 class MemoryTest {
     private static final Duration LONGEST = Duration.ofSeconds(4);
@@ -54,7 +54,7 @@ class MemoryTest {
         }
     }
 
-    /** Keeps the lock as the engine would, at a third of the lease, until this is so. */
+    /** Keeps renewing the lease until the condition is true. */
     private void holdUntil(LockBackend client, Hold hold, java.util.function.BooleanSupplier so) {
         await().atMost(SOON).pollInterval(Duration.ofMillis(300)).until(() -> {
             assertThat(renewed(client, hold)).as("still held").isTrue();
@@ -62,7 +62,7 @@ class MemoryTest {
         });
     }
 
-    /** One that held a grant comes back empty: it stays out, joins, and votes again, and the lock stays with its holder. */
+    /** A server that had the lock restarts empty. It is readmitted, and the lock never has two holders. */
     @Test
     void oneComesBackEmpty() throws InterruptedException {
         five();
@@ -70,7 +70,7 @@ class MemoryTest {
         LockBackend b = five.client();
         Hold hold = holds.sure(a, "x", LEASE);
         await().until(() -> five.isEverywhere("x"));
-        // Only two others hold it besides: without the first no majority would be left.
+        // Leave the key at only three servers, so that the restart costs the holder its majority.
         for (int i = 3; i < 5; i++) {
             five.servers.get(i).ask("DEL", Deployment.lockKey("x"));
         }
@@ -98,7 +98,7 @@ class MemoryTest {
         assertThat(floor).as("floor").isGreaterThanOrEqualTo(hold.token);
     }
 
-    /** The holder renews on the others meanwhile, and the joined server counts for the next. */
+    /** The holder renews at the other servers while one is readmitted. That server then votes for the next grant. */
     @Test
     void holderLivesThroughIt() throws InterruptedException {
         five();
@@ -117,7 +117,7 @@ class MemoryTest {
             return remembers(lost);
         });
         assertThat(holds.release(a, hold)).isTrue();
-        // It votes: with it, and without two others, there is a majority.
+        // With two other servers paused, a grant needs the readmitted server's vote.
         await().atMost(SOON).ignoreExceptions().until(() -> {
             five.servers.get(0).signal("STOP");
             five.servers.get(1).signal("STOP");
@@ -131,7 +131,7 @@ class MemoryTest {
         holds.judge(false);
     }
 
-    /** A server killed and started from an old snapshot has old fences and an old holder: it does not believe itself. */
+    /** A server that restarts from an old snapshot has outdated fences and an outdated holder, which must not count. */
     @Test
     void oneComesBackWithOldData() throws InterruptedException {
         five();
@@ -142,7 +142,7 @@ class MemoryTest {
         RedisServer rolled = five.servers.get(1);
         rolled.ask("SAVE");
         assertThat(holds.release(a, old)).isTrue();
-        // Granted by the one that will forget it, and by two others.
+        // The lock is granted by the server that will lose it, and by two others.
         five.servers.get(3).signal("STOP");
         five.servers.get(4).signal("STOP");
         Hold hold = holds.sure(a, "x", LEASE);
@@ -166,7 +166,10 @@ class MemoryTest {
         });
     }
 
-    /** All are flushed while a lock is held: nobody gets it before a longest lease has gone by, and then a larger token. */
+    /**
+     * All servers are flushed while a lock is held. The next grant comes only after the longest lease, and has a larger
+     * token.
+     */
     @Test
     void allAreFlushed() throws InterruptedException {
         five();
@@ -185,7 +188,7 @@ class MemoryTest {
         holds.judge(false);
     }
 
-    /** All flushed, and an operator who says that it does not matter. */
+    /** All servers are flushed, and an operator initialises them so that they vote at once. */
     @Test
     void operatorNeedNotWait() throws InterruptedException {
         five();
@@ -196,7 +199,7 @@ class MemoryTest {
         Hold next = holds.sure(a, "x", LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
         assertThat(five.initialise()).containsExactly("nothing to do: every server that responds has valid lock state");
-        holds.judge(true); // The overlap is what the operator has answered for.
+        holds.judge(true); // The operator has accepted the overlap.
     }
 
     /** A running client restores the deployment, but not before the holder's deadline. */
@@ -212,7 +215,7 @@ class MemoryTest {
         holds.judge(false);
     }
 
-    /** A new deployment begins a longest lease after it was first seen, whoever comes, and however many. */
+    /** A new deployment starts to grant one longest lease after it was first seen, however many clients connect. */
     @Test
     void newDeployment() throws Exception {
         five = new Deployment(5).option("attempt", "2s").option("longest-lease", "4s");
@@ -229,7 +232,7 @@ class MemoryTest {
             assertThat(holds.release(client, hold)).isTrue();
         }
         holds.judge(false);
-        // The terms are the deployment's: others are refused, and who names none has these.
+        // A client with other terms is refused, and a client without terms adopts the stored ones.
         assertThatThrownBy(five.option("longest-lease", "5s")::client)
                 .isInstanceOf(LockStoreException.class)
                 .hasMessageContaining("longest lease 5000 ms")
@@ -243,7 +246,7 @@ class MemoryTest {
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
-    /** A client that opens while another one is giving the servers their memory, and has come to two of them. */
+    /** A client connects when an initialisation has reached only two of the servers. */
     @Test
     void openedInTheMiddleOfAnInitialisation() throws Exception {
         five = new Deployment(5).option("attempt", "10s").option("longest-lease", "10s");
@@ -254,7 +257,7 @@ class MemoryTest {
         five.resetCalls();
         CompletableFuture<LockBackend> opening = CompletableFuture.supplyAsync(
                 () -> five.client(Duration.ofSeconds(20)), work -> new Thread(work).start());
-        // Each has been asked for its memory.
+        // Wait until the client has read every server's state.
         await().atMost(SOON)
                 .until(() -> five.servers.stream().allMatch(s -> s.calls().containsKey("hmget")));
         assertThat(five.initialise()).hasSize(3);
@@ -264,7 +267,7 @@ class MemoryTest {
         holds.judge(false);
     }
 
-    /** A fence is kept for a day; without it the largest token of any name stands in. */
+    /** A fence expires after a day. An earlier value of the largest token of all names then replaces it. */
     @Test
     void fenceIsGone() throws InterruptedException {
         five();
@@ -279,13 +282,14 @@ class MemoryTest {
         }
         assertThat(holds.release(a, hold)).isTrue();
         five.servers.forEach(s -> s.ask("DEL", Deployment.fenceKey("x")));
-        five.servers.forEach(s -> s.ask("HSET", "mortise:redlock", "pastAt", "1")); // As it would be by then.
+        // After a day, "past" would be due for a refresh.
+        five.servers.forEach(s -> s.ask("HSET", "mortise:redlock", "pastAt", "1"));
         Hold next = holds.sure(slow, "x", LEASE);
         assertThat(next.token).isGreaterThan(hold.token);
         holds.judge(false);
     }
 
-    /** A server whose clock was set back does not stay out for longer than a longest lease. */
+    /** A server whose clock was set back votes again within one longest lease. */
     @Test
     void readyFarAheadIsCut() throws InterruptedException {
         five();

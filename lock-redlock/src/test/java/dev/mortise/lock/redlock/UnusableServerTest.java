@@ -22,7 +22,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** An unusable minority gets no vote and hinders nobody. An unusable majority is an error that names the remedy. */
+/**
+ * An unusable minority gets no vote and blocks no client. An unusable majority causes an error that names the remedy.
+ */
 @RealTime
 class UnusableServerTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
@@ -125,7 +127,7 @@ class UnusableServerTest {
         three.initialise();
         LockBackend client = three.client();
         Hold hold = overDroppedConnections(() -> holds.take(client, "x", LEASE)).orElseThrow();
-        // The grant may have missed a server. See splitRenewalIsUnknownUntilTheSilentServerResponds.
+        // The grant may have missed a server, and a renewal then cannot survive the dropped connections.
         await().until(() -> holds.renew(client, hold) && three.isEverywhere("x"));
         assertThat(overDroppedConnections(() -> holds.renew(client, hold))).isTrue();
         assertThat(overDroppedConnections(() -> client.holder("x"))).isPresent();
@@ -160,7 +162,7 @@ class UnusableServerTest {
     }
 
     private <T> T overDroppedConnections(Callable<T> call) throws Exception {
-        // The client closes them itself.
+        // Drop the current connections without closing them. The client closes them after its timeout.
         three.proxies.forEach(proxy -> proxy.dropSilently(begun));
         return call.call();
     }

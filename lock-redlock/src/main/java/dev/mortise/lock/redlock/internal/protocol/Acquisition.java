@@ -23,13 +23,13 @@ import org.jspecify.annotations.Nullable;
  * withdraws its keys, pauses and proposes a larger token. Callbacks may arrive on any thread.
  */
 public final class Acquisition {
-    /** How often an attempt proposes, with a larger token each time, while others have the lock at some servers. */
+    /** How many rounds may follow each other without a withdrawal while rivals hold the lock at some servers. */
     static final int ROUNDS = 4;
 
-    /** How long a contested round waits for silent servers before it withdraws, in nanoseconds. */
+    /** How long a contested round waits for the remaining responses before it withdraws, in nanoseconds. */
     private static final long CONTESTED_WAIT = 10 * MILLI;
 
-    /** What all attempts of a client share. */
+    /** The collaborators that all attempts of a client share. */
     record Parts(
             Quorum quorum,
             TokenSource tokens,
@@ -46,9 +46,9 @@ public final class Acquisition {
     private final Regain regain;
 
     /**
-     * Fails with {@link StoreFailure}, or with {@link CancellationException} if abandoned. After {@link StoreFailure} the
-     * caller releases, if it may have taken effect: until then the same owner may be asked for again. In all other
-     * cases but a grant the owner is burnt.
+     * The attempt's result. It fails with {@link StoreFailure}, or with {@link CancellationException} if the attempt is
+     * abandoned. After a {@link StoreFailure} that may have taken effect, the caller must release the owner, but may
+     * first retry with it. After a refusal or a cancellation, the owner must not be used again.
      */
     private final CompletableFuture<Outcome> outcome = new CompletableFuture<>();
 
@@ -56,7 +56,7 @@ public final class Acquisition {
     private final String owner;
     private final long leaseMillis;
 
-    /** The ticker before the first send. The lease counts from here, whatever round is granted. */
+    /** The ticker's reading before the first send. The lease counts from then, whichever round is granted. */
     private final long sent;
 
     /** The longest time after {@link #sent} at which a grant still counts. */
@@ -76,7 +76,7 @@ public final class Acquisition {
     /** The owner's keys up to this token may be deleted at any time, so every proposal is larger. */
     private long withdrawn;
 
-    /** The last round that was withdrawn, and the last in which a withdrawal was scheduled. */
+    /** The last round that was withdrawn, and the last round in which a withdrawal was scheduled. */
     private int withdrawnRound;
 
     private int contestedRound;
@@ -259,7 +259,7 @@ public final class Acquisition {
             if (mine.getValue() >= majority) {
                 return grant(mine.getKey());
             }
-            // A claim of this owner that a majority no longer has. No second token for it.
+            // The owner already has a claim. If no majority has it, fail instead of giving the owner a second token.
             return mine.getValue() + left >= majority
                     ? null
                     : fail(
@@ -292,7 +292,7 @@ public final class Acquisition {
                 return withdraw();
             }
             if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
-                // Rivals that all wait for a silent server would block each other until their time is up.
+                // Rivals that all wait for an unresponsive server would block each other until they time out.
                 int number = round;
                 contestedRound = number;
                 Runnable unused = quorum.after(CONTESTED_WAIT, () -> contested(number));
@@ -342,7 +342,7 @@ public final class Acquisition {
                 .toList();
         return () -> {
             for (int node : nodes) {
-                // If this is lost, the next round replaces the key or the final release removes it.
+                // If this request is lost, the next round replaces the key or the final release removes it.
                 CompletableFuture<Boolean> unused = quorum.node(node).release(name, owner, upTo);
             }
             arm(pause, () -> round(number, true));

@@ -12,17 +12,17 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
 /**
- * Checks a deployment when a client connects. Restores one in which too few servers have valid state for a {@link
- * Recovery}; a new deployment is such a one. Thread-safe.
+ * Checks a deployment when a client connects. Restores the deployment if too few servers have valid state for a
+ * {@link Recovery}, as is the case in a new one. Thread-safe.
  */
 final class Bootstrap {
-    /** How often to start over, because a server was slow or another client changed the servers. */
+    /** How many times to start over because a server was slow or another client changed the servers. */
     private static final int RETRIES = 3;
 
     /** How long a connect waits for the remaining servers, to notice one that has lost its state. */
     private static final long GRACE = 50 * MILLI;
 
-    /** How often a waiting client checks whether somebody else has finished. */
+    /** How often a waiting client checks whether another client has restored the deployment. */
     private static final long RECHECK = 1000 * MILLI;
 
     private final AtomicBoolean restoring = new AtomicBoolean();
@@ -45,7 +45,7 @@ final class Bootstrap {
         return start(RETRIES);
     }
 
-    /** The same for a client that is already running. */
+    /** Runs {@link #start()} in the background, for a client that is already connected. Logs a failure. */
     void restoreInBackground() {
         if (quorum.isClosed() || !restoring.compareAndSet(false, true)) {
             return;
@@ -101,11 +101,11 @@ final class Bootstrap {
     }
 
     /**
-     * Gives the servers without state a floor from the clocks. Unchanged marks prove that every grant which no member
-     * knows of is at least one longest lease old, so the clocks have passed its token.
+     * Gives the servers without state a floor from the clocks. Unchanged loss ids prove that every grant which no
+     * member knows of is at least one longest lease old, so the clocks have passed its token.
      *
-     * <p>They all record the generation before any of them joins. Otherwise clients with different lists could each
-     * take some of them, and complete two majorities.
+     * <p>All these servers record the generation before any of them joins. Otherwise clients with different lists could
+     * each take some of them, and complete two majorities.
      */
     private CompletableFuture<?> restore(Survey first, long due) {
         return quorum.later(Math.min(RECHECK, due - quorum.now())).thenCompose(x -> {

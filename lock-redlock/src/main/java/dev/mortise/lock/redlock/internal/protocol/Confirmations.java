@@ -7,7 +7,7 @@ import java.util.stream.IntStream;
 
 /** Counts, for each claim of a batch, the servers that have it and those that lack it. Not thread-safe. */
 final class Confirmations {
-    /** By generation. */
+    /** For each generation, how many servers have each claim. */
     private final Map<Long, int[]> present = new HashMap<>();
 
     private final int[] absent;
@@ -30,7 +30,7 @@ final class Confirmations {
         return present.values().stream().anyMatch(counts -> counts[claim] >= quorum.majority());
     }
 
-    /** Whether a majority can no longer confirm it. */
+    /** Whether a majority can no longer confirm the claim. */
     boolean isDenied(int claim) {
         return absent[claim] > quorum.size() - quorum.majority();
     }

@@ -6,12 +6,12 @@ import java.util.concurrent.CompletionException;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Reads the failure of a request to one server. */
+/** Classifies and describes the failure of a request to one server. */
 public final class Failures {
-    /** Starts the failure of a server that is configured in an unsafe way. */
+    /** The start of the message for a server with unsafe settings. */
     public static final String UNSUITABLE = "is unsuitable: ";
 
-    /** Starts the failure of a second address of one server. */
+    /** The start of the message for a second address of one server. */
     public static final String TWIN = "is the same server as ";
 
     /** Redis error codes that a retry does not fix. */
@@ -21,7 +21,10 @@ public final class Failures {
 
     private Failures() {}
 
-    /** {@code why} is a result of {@link #why}, or null if the request did not fail. */
+    /**
+     * Whether a retry cannot fix the failure. {@code why} is a result of {@link #why}, or null if the request did not
+     * fail.
+     */
     public static boolean isPermanent(@Nullable String why) {
         return why != null && PERMANENT.matcher(why).find();
     }

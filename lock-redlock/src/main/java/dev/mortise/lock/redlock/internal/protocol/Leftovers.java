@@ -4,13 +4,13 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 
 /**
- * This client's owners whose keys may be in another state than the client expects, because requests were unanswered or
- * are still in flight. Keeps only the latest ones. Thread-safe.
+ * Tracks this client's owners whose keys may not be in the expected state, because requests got no response or are
+ * still in flight. Keeps only the latest owners. Thread-safe.
  */
 final class Leftovers {
     private static final int MOST = 10_000;
 
-    /** Owners with an unanswered request, and whether they have been released. */
+    /** Owners with a request that got no response, and whether they have been released. */
     private final Map<String, Boolean> inDoubt = new LinkedHashMap<>();
 
     /** Unreleased owners that have withdrawn proposals, with the largest token withdrawn. */
@@ -29,7 +29,7 @@ final class Leftovers {
         withdrawn.remove(owner);
     }
 
-    /** Whether a key of this owner is known to be garbage. */
+    /** Whether the owner is known to be released, so that any key of it may be deleted. */
     synchronized boolean isReleased(String owner) {
         return inDoubt.getOrDefault(owner, false);
     }
@@ -38,7 +38,10 @@ final class Leftovers {
         put(withdrawn, owner, token);
     }
 
-    /** A delayed withdrawal can still delete the owner's keys up to this token, so they must never count. */
+    /**
+     * Returns the owner's largest withdrawn token, or 0. A delayed withdrawal can still delete its keys up to that
+     * token, so they must never count.
+     */
     synchronized long withdrawnUpTo(String owner) {
         return withdrawn.getOrDefault(owner, 0L);
     }

@@ -26,7 +26,7 @@ public final class Listing {
     /** For {@link Quorum#gather}: 0 for each server whose scan is complete. */
     private final int[] unfinished;
 
-    /** Servers that missed a round which a majority answered. Each further try would cost a timeout. */
+    /** Servers that missed a round to which a majority responded. Each further try would cost a timeout. */
     private final Set<Integer> dropped = new HashSet<>();
 
     private final Map<Sighting, Set<Integer>> servers = new HashMap<>();

@@ -11,12 +11,12 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Compares and sets marks. An advance succeeds if a majority accepts it and no server refuses it. Two majorities share a
- * server, so at most one advance from a mark succeeds. Because a single refusal is a veto, a mark holds for as long as one
- * server that has it responds.
+ * Compares and sets marks. An advance succeeds if a majority accepts it and no server refuses it. Two majorities share
+ * a server, so at most one advance from a mark succeeds. Because a single refusal is a veto, a mark holds for as long
+ * as one server that has it responds.
  *
- * <p>A read comes before the write. Otherwise refused calls would raise the marks of lagging servers, which then veto
- * each other's turn for ever.
+ * <p>A read comes before the write. Otherwise refused calls would raise the marks of lagging servers, which would then
+ * take turns in vetoing every later advance.
  */
 public final class Marks {
     private static final long READ = -1;
@@ -27,7 +27,7 @@ public final class Marks {
         this.quorum = quorum;
     }
 
-    /** See {@link dev.mortise.lock.spi.LockBackend#advance}; for anything but a reset. */
+    /** Implements {@link dev.mortise.lock.spi.LockBackend#advance}, except for a reset. */
     public CompletableFuture<OptionalLong> advance(String name, String owner, long from, long to) {
         return round(name, owner, READ, to, responded -> false).thenCompose(read -> {
             OptionalLong veto = veto(read, from);
@@ -40,7 +40,9 @@ public final class Marks {
         });
     }
 
-    /** Needs every server, because one that keeps the old mark would veto later advances. */
+    /**
+     * Sets the mark unconditionally. Needs every server, because one that keeps the old mark would veto later advances.
+     */
     public CompletableFuture<OptionalLong> reset(String name, String owner, long to) {
         return round(name, owner, Long.MAX_VALUE, to, responded -> false).thenCompose(written -> {
             if (written.size() == quorum.size()) {
@@ -63,7 +65,7 @@ public final class Marks {
                 .max();
     }
 
-    /** Completes with the responses by server, or fails if they are no majority. */
+    /** Completes with the responses by server, or fails if fewer than a majority respond. */
     private CompletableFuture<Map<Integer, Marked>> round(
             String name, String owner, long from, long to, Predicate<Set<Integer>> enough) {
         CompletableFuture<Map<Integer, Marked>> result = new CompletableFuture<>();

@@ -11,8 +11,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * Keeps the record of which servers belong to the deployment. Thread-safe.
  *
  * <p>Members store a generation, and only responses of one generation form a majority. An empty server has no identity,
- * so members also store the address lists that are known to name exactly them. Only a client with such a list admits an
- * empty server. A restart with data keeps both.
+ * so members also store the address lists that are known to name exactly the members. Only a client with such a list
+ * admits an empty server. A restart with data keeps the generation and the lists.
  */
 final class Membership {
     private final AtomicBoolean warned = new AtomicBoolean();
@@ -33,7 +33,7 @@ final class Membership {
         }
         long generation = survey.generation();
         if (generation == 0) {
-            // The first list to be seen becomes the record, if most of it evidently is this deployment.
+            // No membership is recorded yet. Record this list if a read quorum of it has this deployment's data.
             int restarted =
                     survey.nodes(memory -> memory.lost() && memory.high() > 0).size();
             return survey.members() + restarted >= quorum.readers()
@@ -46,7 +46,7 @@ final class Membership {
             }
             return CompletableFuture.completedFuture(false);
         }
-        // Release b0ef2bb readmits a member without a generation.
+        // A client of layout 1 readmits a member without a generation, which reads as 0.
         List<Integer> behind = survey.nodes(memory -> !memory.lost()
                 && Objects.equals(memory.terms(), survey.terms())
                 && (memory.generation() < generation

@@ -7,10 +7,11 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One of the N servers, as the {@link Protocol} sees it. Each call returns at once and answers later, once, on any thread;
- * a call that gets no answer fails with {@link Silence}, or never ends: the protocol has an alarm of its own for each round.
+ * One server, as the {@link Protocol} sees it. Each method returns at once, and its future completes on any thread. A
+ * request without a response fails with {@link Silence} or never completes, so the protocol has its own timeout for
+ * each round.
  *
- * <p>What a server does with each call is written in the script of the same name.
+ * <p>Each method names the Lua script that defines its effect.
  */
 public interface Node {
     /** The key of a server's own state. Error messages name it for the operator. */
@@ -19,39 +20,39 @@ public interface Node {
     /** The most claims in one script, which then blocks its server for about a millisecond. */
     int BATCH = 1000;
 
-    /** The server as people know it: host and port, without secrets. */
+    /** Returns the server's host and port for messages, without secrets. */
     String name();
 
-    /** Asks for the lock of a name with a token that the client proposes: {@code propose.lua}. */
+    /** Requests a lock with a token that the client proposes: {@code propose.lua}. */
     CompletableFuture<Vote> propose(Proposal proposal);
 
-    /** Lengthens claims, all in one call: {@code renew.lua}. */
+    /** Restarts the leases of these claims: {@code renew.lua}. */
     CompletableFuture<Renewed> renew(List<Kept> kept);
 
     /**
      * Raises the fences of the claims that are present to the ballot: {@code regain.lua}.
      *
-     * @param kept each with what remains of its lease
+     * @param kept the claims, each with its remaining lease
      * @param create whether to create the keys that are missing
      */
     CompletableFuture<Renewed> regain(List<Kept> kept, TokenSource.Choice ballot, boolean create);
 
     /**
-     * Removes the owner's key, unless its token is above {@code upTo}: {@code release.lua}. Goes over the connection of the owner's proposals,
-     * behind them, or after that was closed.
+     * Removes the owner's key, unless its token is above {@code upTo}: {@code release.lua}. The request follows the
+     * owner's proposals on the same connection, or is sent after that connection has closed.
      *
-     * @return whether there was one
+     * @return whether a key was removed
      */
     CompletableFuture<Boolean> release(String name, String owner, long upTo);
 
-    /** What the server remembers, and whether it has recorded this address list: {@code memory.lua}. */
+    /** Reads the server's state, and whether it has recorded this address list: {@code memory.lua}. */
     CompletableFuture<Memory> memory(String addresses);
 
     /**
-     * Gives a server without memory a new one, if the mark is still its mark: {@code join.lua}.
+     * Gives new state to a server that has lost its own, if the loss id still matches: {@code join.lua}.
      *
-     * @param floor every token from now on is larger
-     * @return false if the mark has changed, or the server is of a later generation
+     * @param floor the server accepts only larger tokens from now on
+     * @return false if the loss id has changed, or the server has a later generation
      */
     CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster);
 
@@ -63,39 +64,44 @@ public interface Node {
      */
     CompletableFuture<Boolean> enrol(long readyAtMicros, Roster roster);
 
-    /** The address lists that the server has recorded, of any generation: {@code lists.lua}. */
+    /** Reads the address lists that the server has recorded, of any generation: {@code lists.lua}. */
     CompletableFuture<List<Roster>> lists();
 
-    /** Who holds the name at this server: {@code look.lua}. */
+    /** Reads the holder of a name at this server: {@code look.lua}. */
     CompletableFuture<Optional<Look>> look(String name);
 
     /** Sets the name's mark if it is at most {@code from}: {@code advance.lua}. */
     CompletableFuture<Marked> advance(String name, String owner, long from, long to);
 
-    /** One page of the locks whose names start with the prefix: {@code scan.lua}. */
+    /** Reads one page of the locks whose names start with the prefix: {@code scan.lua}. */
     CompletableFuture<Page> scan(String prefix, String cursor);
 
     /** When a joining server starts to vote. */
     enum Admission {
-        /** One longest lease after its loss was first seen. */
+        /** The server votes one longest lease after its loss was first seen. */
         AFTER_LOSS,
-        /** One longest lease from now, because leases may still stand on a server that it replaces. */
+        /**
+         * The server votes one longest lease from now, because leases may still depend on a server that it replaces.
+         */
         AFTER_CHANGE,
         AT_ONCE,
-        /** It only records the terms and the roster, and refuses other generations' joins that are under way. */
+        /**
+         * The server does not join yet. It records the terms and the roster, and refuses pending joins of other
+         * generations.
+         */
         NOT_YET
     }
 
     /**
      * The members of a deployment; see {@link Membership}.
      *
-     * @param addresses one client's sorted list of them
+     * @param addresses one client's sorted list of the members' addresses
      */
     record Roster(long generation, String addresses) {}
 
     /**
-     * What all clients and servers of a deployment have in common. Kept by the servers; a proposal under other terms is
-     * refused.
+     * The settings that all clients of a deployment share. The servers store them, and refuse a proposal with other
+     * terms.
      *
      * @param attemptMillis the longest that an attempt lasts, from its first send to its decision
      * @param longestMillis the longest lease
@@ -111,12 +117,12 @@ public interface Node {
     }
 
     /**
-     * One proposal.
+     * A request for a lock with one token.
      *
-     * @param token the token proposed; positive, below 2^53, in microseconds since 1970
-     * @param again whether this owner may have a key from an earlier round of this very attempt, to be replaced; else a key
-     *     of this owner is a claim that is live, and is answered with {@link Answer#MINE}
-     * @param aheadMicros how far before the server's clock a token may be
+     * @param token positive and below 2^53, in microseconds since 1970
+     * @param again whether a key of this owner is from an earlier round of this attempt, and is to be replaced. If
+     *     false, such a key is a live claim, and the server responds with {@link Answer#MINE}
+     * @param aheadMicros how far ahead of the server's clock the token may be
      */
     record Proposal(
             String name, String owner, long token, long leaseMillis, boolean again, long aheadMicros, Terms terms) {
@@ -125,23 +131,23 @@ public interface Node {
         }
     }
 
-    /** How a server answers a proposal. */
+    /** The kinds of response to a proposal. The constants' names are those that {@code propose.lua} returns. */
     enum Answer {
         /** The owner has the key, with this token, for a full lease from now. */
         OK,
-        /** The owner had the key already, with the token that is the vote's fence, and has it for a full lease from now. */
+        /** The owner already had the key, and its lease has restarted. The vote's fence is the key's token. */
         MINE,
         /** Another owner has the key. */
         HELD,
         /** The token is not larger than one that this server knows. */
         STALE,
-        /** The token is too far before the server's clock. */
+        /** The token is too far ahead of the server's clock. */
         TOO_FAR,
-        /** The server has its memory again, but does not vote yet. */
+        /** The server has been readmitted, but does not vote yet. */
         NOT_READY,
-        /** The server has lost its memory; it is known by the mark. */
+        /** The server has lost its state. The vote's detail is the loss id. */
         NO_MEMORY,
-        /** The server is of a deployment with other terms. */
+        /** The server has other terms, or the lease exceeds its longest lease. */
         OTHER_TERMS;
 
         /** Whether a server with valid state refused the key. */
@@ -149,50 +155,52 @@ public interface Node {
             return this == HELD || this == STALE || this == TOO_FAR || this == NOT_READY;
         }
 
-        /** Whether it is a vote, for or against. */
+        /** Whether the response counts as a vote, for or against. */
         boolean votes() {
             return this != NOT_READY && this != NO_MEMORY && this != OTHER_TERMS;
         }
     }
 
     /**
-     * A server's answer to a proposal.
+     * A server's response to a proposal.
      *
-     * @param fence what a token must be larger than, for all answers that know it; the token itself for {@code OK} and
-     *     {@code MINE}; else 0
-     * @param restMillis how long the other owner's key lives unless renewed, or how long until the server votes; else 0
-     * @param detail the mark for {@code NO_MEMORY}, the server's terms for {@code OTHER_TERMS}, the key's "OWNER TOKEN"
-     *     for {@code HELD}; else empty
-     * @param generation only votes of the same one count together
+     * @param fence the value that a token must exceed; the key's token for {@code OK} and {@code MINE}; 0 for
+     *     {@code NO_MEMORY} and {@code OTHER_TERMS}
+     * @param restMillis the remaining lease for {@code HELD}, and the time until the server votes for
+     *     {@code NOT_READY}; otherwise 0
+     * @param detail the loss id for {@code NO_MEMORY}, the server's terms for {@code OTHER_TERMS}, and the key's "OWNER
+     *     TOKEN" for {@code HELD}; otherwise empty
+     * @param generation the server's generation; only votes of the same generation count together
      */
     record Vote(Answer answer, long fence, long restMillis, String detail, long generation) {}
 
-    /** A claim to be kept: exactly this owner's, with this token. */
+    /** A claim to renew or regain. A key matches it only with this owner and this token. */
     record Kept(String name, String owner, long token, long leaseMillis) {}
 
     /**
-     * The answer to a renewal.
+     * A server's response to {@link #renew} or {@link #regain}.
      *
-     * @param mark the mark of a server without memory, which knows nothing of any claim; else null
-     * @param live for each claim, in order, whether it has its key; empty without memory
-     * @param fence after {@link #regain}, the largest fence of the claims' names; else 0
+     * @param mark the loss id if the server has lost its state; otherwise null
+     * @param live for each claim, in order, whether the server has its key; empty if the server has lost its state
+     * @param fence after {@link #regain}, the largest fence of the claims' names; otherwise 0
      */
     record Renewed(@Nullable String mark, List<Boolean> live, long generation, long fence) {}
 
     /**
-     * What a server remembers.
+     * A server's state, or what remains of it after a loss.
      *
-     * @param mark the mark of a server without memory; else null
-     * @param markAtMicros when the mark was made, by the server's clock; 0 with memory
+     * @param mark the loss id if the server has lost its state; otherwise null
+     * @param markAtMicros when the loss was first seen, by the server's clock; 0 if the state is valid
      * @param nowMicros the server's clock
-     * @param high the largest token that it knows; without memory, that of the data it restarted with, or 0
-     * @param readyAtMicros from when on it votes, by the server's clock; 0 without memory
-     * @param terms its terms, which survive a restart with data like the generation and the lists; null if there are
-     *     none, or they cannot be read
+     * @param high the largest token that the server knows; after a loss, the largest in the data that it restarted
+     *     with, or 0
+     * @param readyAtMicros when the server starts to vote, by its clock; 0 after a loss
+     * @param terms the stored terms, or null if there are none or they cannot be read. Like the generation and the
+     *     lists, they survive a restart with data
      * @param listed whether the client's address list is recorded for this generation
      * @param changed whether the generation changed within the longest lease
-     * @param movedFrom the generation from which it moved to this one with its state; this generation if an
-     *     operator initialised it; else -1
+     * @param movedFrom the generation from which the server moved to this one with its state; this generation if an
+     *     operator initialised it; otherwise -1
      */
     record Memory(
             @Nullable String mark,
@@ -210,7 +218,7 @@ public interface Node {
         }
     }
 
-    /** Who holds a name at one server. */
+    /** The claim that holds a name at one server. */
     record Look(String owner, long token, long restMillis) {}
 
     /** A name's mark at one server after an advance, and whether the caller's owner has set it. */
@@ -219,16 +227,16 @@ public interface Node {
     /** Some locks of one server by name, and the cursor of the next page. */
     record Page(String cursor, Map<String, Look> locks) {}
 
-    /** No answer. */
+    /** A request got no usable response. */
     final class Silence extends Exception {
         private static final long serialVersionUID = 1;
 
         private final boolean mayHaveTakenEffect;
 
         /**
-         * No answer, and why.
+         * Creates the failure, without a stack trace.
          *
-         * @param mayHaveTakenEffect false only if the request certainly never reaches the server
+         * @param mayHaveTakenEffect false only if the server has certainly not run the request, and never will
          */
         public Silence(String why, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
             super(why, cause, false, false);

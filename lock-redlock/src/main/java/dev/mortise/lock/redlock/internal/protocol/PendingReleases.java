@@ -15,7 +15,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * Thread-safe.
  */
 final class PendingReleases {
-    /** The limit per server. The keys of dropped releases expire. */
+    /** The most pending releases per server. Beyond that the oldest is dropped, and its key expires. */
     private static final int MAX_PENDING = 1000;
 
     private static final long FIRST_PAUSE = 5 * MILLI;
@@ -35,7 +35,10 @@ final class PendingReleases {
 
     private record Pending(String name, String owner, long until, Runnable onRemoved) {}
 
-    /** Releases that a server did not acknowledge: its key would keep others out for a lease. Guarded by the enclosing object. */
+    /**
+     * The releases that one server has not acknowledged. Their keys would block other clients until the leases expire.
+     * Guarded by the enclosing object.
+     */
     private static final class Backlog {
         private final Deque<Pending> pending = new ArrayDeque<>();
         private boolean retrying;
@@ -46,7 +49,7 @@ final class PendingReleases {
         return releaseAt(node, name, owner, () -> {});
     }
 
-    /** Runs {@code onRemoved} if this request or one of its retries removes the key. */
+    /** Sends the release, and runs {@code onRemoved} if this request or one of its retries removes the key. */
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner, Runnable onRemoved) {
         CompletableFuture<Boolean> released = quorum.node(node).release(name, owner, Long.MAX_VALUE);
         leftovers.released(owner);

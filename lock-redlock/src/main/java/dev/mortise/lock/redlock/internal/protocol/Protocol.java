@@ -36,7 +36,7 @@ public final class Protocol {
     private final Release release;
 
     /**
-     * Wires the client's half of the protocol.
+     * Assembles the client's side of the protocol.
      *
      * @param nodes the servers, in any order; the same set for all clients
      * @param termsGiven whether different stored terms are an error; otherwise the client adopts them
@@ -106,7 +106,7 @@ public final class Protocol {
         return administration.replace();
     }
 
-    /** After {@link #replace} has succeeded; see {@link Retirement}. */
+    /** Retires the replaced servers; see {@link Retirement}. Call it after {@link #replace} has succeeded. */
     public CompletableFuture<List<String>> retire(Function<String, Node> connect) {
         return new Retirement(quorum, connect).run();
     }
@@ -117,11 +117,12 @@ public final class Protocol {
     }
 
     /**
-     * Tries once to get the lock for this owner.
+     * Starts one attempt to get the lock for this owner.
      *
-     * @param owner never used before, or its claim is live
-     * @param leaseMillis not above the longest lease
-     * @param budget how long to go on proposing, in nanoseconds; giving back takes at most the node timeout more
+     * @param owner a new owner, one whose claim is live, or one whose last attempt failed and that is not yet released
+     * @param leaseMillis at most the longest lease
+     * @param budget how long to keep proposing, in nanoseconds; releasing the keys after a refusal takes up to one more
+     *     node timeout
      */
     public Acquisition acquire(String name, String owner, long leaseMillis, long budget) {
         Acquisition acquisition = new Acquisition(parts, name, owner, leaseMillis, budget);
@@ -150,7 +151,7 @@ public final class Protocol {
         return new Listing(quorum, prefix, limit);
     }
 
-    /** Who has the name at a majority of servers. */
+    /** Reads the claim that holds the name at a majority of the servers, if there is one. */
     public CompletableFuture<Optional<Look>> holder(String name) {
         CompletableFuture<Optional<Look>> result = new CompletableFuture<>();
         List<Look> looks = new ArrayList<>();

@@ -30,10 +30,12 @@ public final class Quorum {
     private final int n;
     private final String addresses;
 
-    /** Any two sets of this size intersect. */
+    /** The size of a majority. Any two sets of this size intersect. */
     private final int majority;
 
-    /** A set of this size intersects every majority. For an odd number of servers it equals the majority. */
+    /**
+     * The size of a read quorum, which intersects every majority. For an odd number of servers it equals the majority.
+     */
     private final int readers;
 
     private final LongSupplier ticker;
@@ -138,14 +140,15 @@ public final class Quorum {
 
         boolean decided();
 
-        /** Called once. With a failure if fewer than a majority answered. */
+        /** Called once, when the round ends. The failure is null unless fewer than a majority responded. */
         void end(int answers, @Nullable StoreFailure silence);
     }
 
     /**
-     * Sends a request to the servers, and counts responses until they decide, all are in, or the node timeout passes.
+     * Sends a request to the servers, and counts responses until they decide the result, all have arrived, or the node
+     * timeout passes.
      *
-     * @param those 0 for each server to skip and count as answered; null to skip none
+     * @param those 0 for each server to skip and count as having responded; null to skip none
      */
     <A> void gather(int @Nullable [] those, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
         Object guard = new Object();
@@ -154,7 +157,7 @@ public final class Quorum {
         int known = those == null
                 ? 0
                 : (int) Arrays.stream(those).filter(each -> each == 0).count();
-        int[] count = {known, known}; // answers, ends
+        int[] count = {known, known}; // The number of responses, and of completed requests.
         boolean[] over = new boolean[1];
         Runnable end = () -> {
             StoreFailure failure = null;
@@ -219,9 +222,9 @@ public final class Quorum {
     }
 
     /**
-     * Reads the state of all servers except {@code without}. Never fails.
+     * Reads the state of all servers except the one with the index {@code without}. Never fails.
      *
-     * @param enough when it holds, the remaining servers get only {@code grace} more nanoseconds
+     * @param enough once this is true, the remaining servers get only {@code grace} more nanoseconds
      */
     CompletableFuture<Survey> survey(int without, Predicate<Survey> enough, long grace) {
         CompletableFuture<Survey> result = new CompletableFuture<>();
@@ -255,7 +258,7 @@ public final class Quorum {
         return result;
     }
 
-    /** Waits for all servers, up to the node timeout. */
+    /** Reads the state of all servers, and waits for them up to the node timeout. */
     CompletableFuture<Survey> survey() {
         return survey(-1, survey -> false, 0);
     }

@@ -35,8 +35,8 @@ final class Recovery {
     }
 
     /**
-     * Handles a server's report of data loss. The server is readmitted after {@link Quorum#settling}, and later reports
-     * retry that.
+     * Handles a server's report that it has lost its state. The first readmission is tried after
+     * {@link Quorum#settling}, and later reports retry it.
      *
      * @return completes after the first try
      */
@@ -53,7 +53,7 @@ final class Recovery {
             sighting.joining = true;
             sightings[node] = sighting;
         }
-        // Every read is sent after the wait.
+        // The floor must be read after the wait, when no attempt can still count a vote from before the loss.
         quorum.then(
                 quorum.later(isNew ? quorum.settling() : 0).thenCompose(x -> join(node, sighting)), (x, failure) -> {
                     synchronized (this) {
@@ -65,7 +65,7 @@ final class Recovery {
         return sighting.firstTry;
     }
 
-    /** Completes when every loss that was seen has had one try. */
+    /** Completes when one readmission has been tried for every loss seen so far. */
     synchronized CompletableFuture<Void> tried() {
         return CompletableFuture.allOf(Arrays.stream(sightings)
                 .filter(Objects::nonNull)

@@ -26,10 +26,13 @@ public final class Regain {
     /** The delay before the first try, in nanoseconds. Later tries wait for multiples of it. */
     public static final long DELAY = 10 * MILLI;
 
-    /** A try fails if a rival's proposal gets in between. After the last one, the next renewal starts over. */
+    /**
+     * The most tries for one claim. A try fails if a rival's proposal intervenes. After the last try, the next renewal
+     * starts over.
+     */
     private static final int TRIES = 20;
 
-    /** By owner. Guarded by this. */
+    /** The claims to regain, by owner. Guarded by this. */
     private final Map<String, Job> jobs = new LinkedHashMap<>();
 
     private boolean running;
@@ -43,7 +46,7 @@ public final class Regain {
         this.pending = pending;
     }
 
-    /** Guarded by the enclosing object. */
+    /** One claim and the servers that lack it. Guarded by the enclosing object. */
     private static final class Job {
         private final BitSet missing = new BitSet();
         private final Kept claim;
@@ -123,7 +126,10 @@ public final class Regain {
         });
     }
 
-    /** Returns the confirmed claims that each server lacks. From here on, only a refusal keeps a job of the batch. */
+    /**
+     * Returns the confirmed claims that each server lacks, and clears the batch's missing servers. A job is then
+     * retried only if a server refuses it, or is reported as missing again.
+     */
     private synchronized List<List<Job>> takeMissing(List<Job> batch, List<Job> confirmed) {
         List<List<Job>> byNode = IntStream.range(0, quorum.size())
                 .mapToObj(node -> confirmed.stream()

@@ -47,7 +47,7 @@ final class Release {
                         if (silence != null) {
                             result.completeExceptionally(silence);
                         } else {
-                            // A minority is silent: it may have been the rest of a majority.
+                            // The servers that did not respond may have been the rest of a majority.
                             result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
                         }
                     }

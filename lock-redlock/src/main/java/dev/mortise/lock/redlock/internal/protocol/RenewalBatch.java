@@ -27,13 +27,17 @@ public final class RenewalBatch {
         UNKNOWN
     }
 
-    /** The answer to a renewal: states in the order of the claims, and the reading of the ticker that leases count from. */
+    /**
+     * The result of a renewal: the ticker's reading from which the leases count, and the states in the order of the
+     * claims.
+     */
     public record Result(long since, List<State> states) {}
 
     /**
-     * Renews these claims with one call to each server.
+     * Renews these claims at all servers at once.
      *
-     * @param deadlines of each claim, as readings of the ticker; one that is answered later is not revived
+     * @param deadlines each claim's deadline, as a reading of the ticker; a confirmation after it does not make the
+     *     claim live
      */
     CompletableFuture<Result> renew(List<Kept> kept, long[] deadlines) {
         CompletableFuture<Result> result = new CompletableFuture<>();
@@ -72,7 +76,7 @@ public final class RenewalBatch {
         return result;
     }
 
-    /** Acts on the response even if it comes after the decision. */
+    /** Renews at one server. Handles lost state and missing keys even if the response arrives after the decision. */
     private CompletableFuture<Renewed> renewAt(int node, List<Kept> kept, long since) {
         return quorum.node(node).renew(kept).thenApply(response -> {
             String mark = response.mark();

@@ -19,7 +19,7 @@ final class Retirement {
     private final Quorum quorum;
     private final Function<String, Node> connect;
 
-    /** {@code connect} returns a node for an address. Its calls must end by themselves. */
+    /** {@code connect} returns a node for an address. That node's requests must time out by themselves. */
     Retirement(Quorum quorum, Function<String, Node> connect) {
         this.quorum = quorum;
         this.connect = connect;
@@ -55,7 +55,10 @@ final class Retirement {
                 .map(address -> retire(connect.apply(address), previous, retired)));
     }
 
-    /** The address may be another name of a member, or belong to another deployment by now: the generation tells. */
+    /**
+     * Retires the server only if it has the previous generation. Its address may be an alias of a member, or may now
+     * belong to another deployment.
+     */
     private CompletableFuture<List<String>> retire(Node node, long previous, Roster retired) {
         return node.memory("")
                 .thenCompose(memory -> memory.generation() != previous

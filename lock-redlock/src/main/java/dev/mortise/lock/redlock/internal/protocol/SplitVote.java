@@ -8,7 +8,10 @@ import java.util.SplittableRandom;
 
 /** Decides whether one attempt retries when no owner has a majority, and after what pause. Not thread-safe. */
 final class SplitVote {
-    /** A rival that is itself retrying changes its token sooner. A key that stays is a holder's, or a crashed client's. */
+    /**
+     * After this time, a rival's unchanged key belongs to a holder or a crashed client. A rival that is retrying
+     * changes its token sooner.
+     */
     private static final long LASTING = 100 * MILLI;
 
     private static final long FIRST_PAUSE = 20 * MILLI;
@@ -25,10 +28,10 @@ final class SplitVote {
     }
 
     /**
-     * Leaves half of the budget to the last round.
+     * Whether to withdraw and retry. Half of the budget is reserved for the last round.
      *
-     * @param elapsed since the attempt began
-     * @param roundTime since this round began
+     * @param elapsed nanoseconds since the attempt began
+     * @param roundTime nanoseconds since this round began
      */
     boolean isWorthRetrying(Tally tally, long elapsed, long roundTime) {
         boolean passing = tally.held() == 0 || tally.garbage() > 0;

@@ -22,7 +22,7 @@ final class Survey {
     /** The servers of the current generation, including those that restarted with their data. */
     private final List<Memory> current;
 
-    /** Those of them with valid state. */
+    /** The servers of the current generation that have valid state. */
     private final List<Memory> members;
 
     Survey(List<Reading> readings) {
@@ -59,7 +59,7 @@ final class Survey {
         return readings.get(node).memory();
     }
 
-    /** Of a server that has lost its state. */
+    /** Returns the loss id of a server that has lost its state. */
     String mark(int node) {
         return Objects.requireNonNull(Objects.requireNonNull(memory(node)).mark());
     }
@@ -91,7 +91,9 @@ final class Survey {
         return nodes(Memory::lost).size();
     }
 
-    /** The servers that are neither members nor can join: they have other valid state, or know a later generation. */
+    /**
+     * Counts the servers that are not members and cannot join: they have other valid state, or know a later generation.
+     */
     int strays() {
         return nodes(memory -> memory.lost() ? memory.generation() > generation() : !isMember(memory))
                 .size();
@@ -103,20 +105,20 @@ final class Survey {
     }
 
     /**
-     * Whether this client may give the servers without state a new one. A list that is not recorded may do so only if
-     * it leaves no recorded server out.
+     * Whether this client may give new state to the servers that have lost theirs. A client whose list is not recorded
+     * may do so only if the list omits no recorded server.
      */
     boolean isRestorable() {
         return isComplete()
                 && (isListed() || (members.isEmpty() && (generation() == 0 || current.size() == readings.size())));
     }
 
-    /** Zero for empty servers, and for a deployment that has no recorded membership yet. */
+    /** Returns the current generation; 0 if the servers are empty or have no recorded membership yet. */
     long generation() {
         return current.isEmpty() ? 0 : current.get(0).generation();
     }
 
-    /** Null for empty servers, or if their format is unknown. */
+    /** Returns the stored terms; null if the servers are empty or their format is unknown. */
     @Nullable
     Terms terms() {
         return current.isEmpty() ? null : current.get(0).terms();
@@ -155,14 +157,18 @@ final class Survey {
         return answered().mapToLong(Memory::nowMicros).max().orElse(0);
     }
 
-    /** A floor for when too few members are left to prove one: it is also above what the servers' clocks allowed. */
+    /**
+     * Returns a floor for when too few members are left to prove one. It is at least every known token, and a day ahead
+     * of every server's clock.
+     */
     long floorByClock() {
         return Math.max(answered().mapToLong(Memory::high).max().orElse(0), clock() + TokenSource.AHEAD_MICROS);
     }
 
     /**
-     * From the clock, so that different deployments have different ones. Without members it is from the marks, so that
-     * concurrent clients get the same one if they list the same servers, and only then.
+     * Derives a new generation from the clock, so that deployments get different ones. Without members it uses the loss
+     * ids and their times, so that concurrent clients get the same generation if, and only if, they list the same
+     * servers.
      */
     long nextGeneration() {
         if (!members.isEmpty()) {
@@ -183,7 +189,7 @@ final class Survey {
                 .orElse(0);
     }
 
-    /** Whether the same servers are without state, by the same losses. */
+    /** Whether the same servers have lost their state in both surveys, with the same loss ids. */
     boolean hasSameMarks(Survey other) {
         return answered()
                 .map(Memory::mark)

@@ -10,10 +10,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The votes of one round so far. Counts those of the most frequent generation, since no other can reach a majority sooner. */
 final class Tally {
-    /** The servers at which the owner already has a key, by token. */
+    /** The number of servers at which the owner already has a key, by token. */
     private final Map<Long, Integer> mine = new HashMap<>(4);
 
-    /** The servers at which a rival has a key, by "OWNER TOKEN". */
+    /** The number of servers at which a rival has a key, by "OWNER TOKEN". */
     private final Map<String, Integer> rivals = new HashMap<>(4);
 
     private final long generation;
@@ -26,8 +26,10 @@ final class Tally {
     private boolean tooFar;
 
     /**
+     * Counts the votes.
+     *
      * @param withdrawn the owner's own keys up to this token do not count
-     * @param isGarbage tells the owners that this client has released
+     * @param isGarbage tests whether this client has released an owner
      */
     Tally(@Nullable Vote[] votes, long withdrawn, Predicate<String> isGarbage) {
         rests = new long[votes.length];
@@ -98,17 +100,17 @@ final class Tally {
         return ok;
     }
 
-    /** Servers at which a rival has a key. */
+    /** The number of servers at which a rival has a key. */
     int held() {
         return held;
     }
 
-    /** Servers that would accept another token. */
+    /** The number of servers that would accept another token. */
     int behind() {
         return behind;
     }
 
-    /** Servers at which a released owner of this client still has a key. */
+    /** The number of servers at which a released owner of this client still has a key. */
     int garbage() {
         return garbage;
     }
@@ -121,7 +123,7 @@ final class Tally {
         return tooFar;
     }
 
-    /** The owner's token that most servers have, and their number. */
+    /** Returns the owner's token that most servers have, and the number of those servers; null if there is none. */
     Map.@Nullable Entry<Long, Integer> mine() {
         return mine.entrySet().stream().max(Map.Entry.comparingByValue()).orElse(null);
     }
@@ -130,7 +132,7 @@ final class Tally {
         return rivals;
     }
 
-    /** In how many milliseconds so many servers will be free, unless the holder renews; -1 if unknown. */
+    /** Returns the milliseconds until this many servers are free, unless the holder renews; -1 if unknown. */
     long rest(int servers) {
         return knownRests < servers
                 ? -1

@@ -13,10 +13,10 @@ public final class TokenSource {
     /** The largest token known to be in use, of any name. */
     private long seen;
 
-    /** The largest of (a token known to be in use − the ticker when it was seen), in microseconds. */
+    /** The largest difference between a known token and the ticker's reading when it was seen, in microseconds. */
     private long pace = Long.MIN_VALUE;
 
-    /** A server found our wall clock too far ahead: from then on it is not used. */
+    /** Whether a server has refused a token as too far ahead. The wall clock is not used after that. */
     private boolean wallRefused;
 
     private final Quorum quorum;
@@ -43,11 +43,11 @@ public final class TokenSource {
     }
 
     /**
-     * The first token to propose: the wall clock, unless tokens seen are ahead of it. Those move on at the speed of our
-     * ticker, so that a client with a slow clock keeps up with those who have fast ones, and proposes once.
+     * Returns the first token to propose: the wall clock, unless known tokens are ahead of it. Known tokens advance
+     * with the ticker, so that a client with a slow clock keeps up with those that have fast ones, and needs one round.
      *
-     * <p>Servers let tokens that descend from accepted ones be twice as far ahead as those from a wall clock: if both had
-     * the same limit, one server could accept what the others refuse.
+     * <p>A token derived from accepted ones may be twice as far ahead of a server's clock as one from a wall clock.
+     * With the same limit for both, one server could accept what the others refuse.
      */
     Choice first() {
         long now = quorum.now() / 1000;
@@ -58,7 +58,9 @@ public final class TokenSource {
         }
     }
 
-    /** The token after a "too far ahead" refusal. It ignores the clock, which would be refused again. */
+    /**
+     * Returns the token to propose after a "too far ahead" refusal. It ignores the clock, which would be refused again.
+     */
     Choice next() {
         synchronized (this) {
             return new Choice(seen + 1, 2 * AHEAD_MICROS);

@@ -34,12 +34,12 @@ class MembershipSearchTest {
     private static final String OLD = "a,b,c";
     private static final String NEW = "a,b,d";
 
-    /** The majorities that can be disjoint: each is next to its opposite. */
+    /** The majorities that can be disjoint. Each is listed next to the one with which it shares no server. */
     private static final List<String> PAIRS = List.of("ac", "bd", "bc", "ad");
 
     private record Step(String name, Consumer<World> action) {}
 
-    /** What befalls a client: it cannot reach some servers, and its writes to others arrive late or never. */
+    /** A client's network faults: it cannot reach some servers, and its writes to others arrive late or never. */
     private record Network(String cut, String slow, int promptWrites) {}
 
     private record Write(char server, String kind, Roster roster, Predicate<ModelServer> call) {}
@@ -107,7 +107,7 @@ class MembershipSearchTest {
         private final PriorityQueue<Timer> timers =
                 new PriorityQueue<>(Comparator.comparingLong(Timer::at).thenComparingLong(Timer::number));
 
-        /** For each pair, when the last lease ends that it could have granted. */
+        /** For each pair of servers, the end of the last lease that it could have granted. */
         private final long[] leasedUntil;
 
         private final String history;
@@ -197,7 +197,7 @@ class MembershipSearchTest {
             advance(now + 2 * LEASE_MICROS + 1);
         }
 
-        /** Stops wherever a server begins to vote. */
+        /** Advances the time, and checks for disjoint majorities whenever a server begins to vote. */
         private void advance(long to) {
             check();
             while (now < to) {
@@ -228,7 +228,10 @@ class MembershipSearchTest {
                     && one.memory("", "").generation() == other.memory("", "").generation();
         }
 
-        /** What decides the future, with generations by their rank. Drops late writes that a server would refuse. */
+        /**
+         * Returns a key for this state, with generations replaced by their rank, so that equivalent states are explored
+         * once. Drops late writes that a server would refuse.
+         */
         String state() {
             late.removeIf(write -> !write.call().test(server(write.server()).copy(() -> now)));
             TreeSet<Long> generations = new TreeSet<>(Set.of(0L));

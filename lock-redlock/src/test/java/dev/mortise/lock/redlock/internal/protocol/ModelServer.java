@@ -19,11 +19,11 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A Redis server with the scripts of the protocol, as a model: each method does what the script of its name does, line by
- * line, so that one who changes a script changes the method. ModelTest compares them. {@code call} is the name of a call.
+ * A model of a Redis server that runs the protocol's scripts. Each method mirrors the script of the same name, and must
+ * change with it; {@code ModelTest} compares them. A {@code call} parameter is the request id.
  */
 public final class ModelServer {
-    /** The limit of a token's lead over what is known, beside the clock. */
+    /** How far a token may exceed the largest known one, regardless of the clock. */
     private static final long STEP = 1 << 20;
 
     private final LongSupplier clockMicros;
@@ -80,7 +80,10 @@ public final class ModelServer {
         }
     }
 
-    /** An empty one, with a clock in microseconds since 1970, and fences that expire after this time without a grant. */
+    /**
+     * Creates an empty server. Its clock is in microseconds since 1970, and its fences expire {@code fenceMillis} after
+     * their last grant.
+     */
     public ModelServer(String run, LongSupplier clockMicros, long fenceMillis, Mutant mutant) {
         this.processRun = run;
         this.clockMicros = clockMicros;
@@ -88,14 +91,14 @@ public final class ModelServer {
         this.mutant = mutant;
     }
 
-    /** The same process with the same data, under another clock. */
+    /** Returns a copy with the same run id and data, and another clock. */
     ModelServer copy(LongSupplier clock) {
         ModelServer copy = new ModelServer(processRun, clock, fenceMillis, mutant);
         copy.data = data.copy();
         return copy;
     }
 
-    // What happens to a server.
+    // ---- Faults
 
     public void flush() {
         data = new Data();
@@ -105,7 +108,7 @@ public final class ModelServer {
         return data.copy();
     }
 
-    /** Starts anew with the data that it has, or with those of a snapshot. */
+    /** Restarts the server with the snapshot's data, or with its current data if the snapshot is null. */
     public void restart(String run, Object snapshot) {
         processRun = run;
         if (snapshot != null) {
@@ -113,7 +116,7 @@ public final class ModelServer {
         }
     }
 
-    // What a test asks, and a client cannot.
+    // ---- Inspection and manipulation by tests
 
     boolean remembers() {
         return mutant == Mutant.M21_NO_RUN_ID_CHECK ? !data.run.isEmpty() : data.run.equals(processRun);
@@ -124,7 +127,7 @@ public final class ModelServer {
         return key != null && key.owner.equals(owner) && (token == 0 || key.token == token);
     }
 
-    /** Until the last key is gone, in milliseconds of this server's clock. */
+    /** Returns the time until the last lock key expires, in milliseconds by this server's clock. */
     long busyMillis() {
         long most = 0;
         for (Key key : data.locks.values()) {
@@ -145,7 +148,7 @@ public final class ModelServer {
         data.fences.remove(name);
     }
 
-    // The scripts.
+    // ---- The scripts
 
     private long millis() {
         return clockMicros.getAsLong() / 1000;

@@ -1,10 +1,10 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-/** A mistake put into the protocol, to see that the simulation finds it. Numbers as in the report on the protocol. */
+/** A deliberate bug in the protocol, which the simulation must find. Simulated.txt refers to the constants by name. */
 public enum Mutant {
-    /** The protocol as it is. */
+    /** The unchanged protocol. */
     NONE,
-    // In the scripts.
+    // These bugs are in the scripts.
     M02_FENCE_NOT_CHECKED,
     M03_RELEASE_RESETS_FENCE,
     M04_JOIN_WITHOUT_FLOOR,
@@ -34,7 +34,7 @@ public enum Mutant {
     M51_GENERATIONS_COUNTED_TOGETHER,
     M52_ANY_LIST_ADMITS,
     M53_NEW_MEMBER_WAITS_FROM_ITS_MARK,
-    // Between the client and its servers, or in how it waits: what the client would do with the mistake in it.
+    // These bugs are in the client. The simulation imitates them by changing its messages or its timers.
     M01_TOKENS_COUNTED_TOGETHER,
     M06_JOIN_READS_TOO_FEW,
     M07_DEADLINE_FROM_REPLY,
@@ -51,6 +51,6 @@ public enum Mutant {
     M38_MARKS_FORGOTTEN,
     M40_CLOCK_PROPOSED_AGAIN,
     M43_WAIT_FROM_AN_OLDER_MARK,
-    // In the resource that the tokens guard: that F5 can be broken at all.
+    // This bug is in the fenced resource. It shows that the simulation can detect a lost update.
     R01_RESOURCE_IGNORES_TOKENS,
 }

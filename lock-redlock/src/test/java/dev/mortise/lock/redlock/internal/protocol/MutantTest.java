@@ -11,11 +11,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** The simulation finds mistakes: each mutant breaks the property that it should. */
+/** Checks that the simulation finds bugs: each mutant must violate the expected property. */
 class MutantTest {
     private static final int SEEDS = 20_000;
 
-    /** Each by its own scenario of the corpus. */
+    /** Each mutant is caught by its own scenario in the corpus. */
     @Test
     void areCaught() {
         Set<Mutant> uncaught = EnumSet.complementOf(EnumSet.of(Mutant.NONE));

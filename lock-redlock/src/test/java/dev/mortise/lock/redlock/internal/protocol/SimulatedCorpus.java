@@ -8,14 +8,15 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The scenarios in Simulated.txt, whose head says what its lines are. */
+/** The scenarios in Simulated.txt, whose header describes the format. */
 final class SimulatedCorpus {
     /**
-     * A line.
+     * One line of the file.
      *
-     * @param name a mutant, or of a scenario that was written by hand
-     * @param property what the mutant violates; for others, what the protocol itself violates here, or null
-     * @param tries how many random scenarios it took to find it; 0 if it was written by hand
+     * @param name the name of a mutant, or of a hand-written scenario
+     * @param property the property that the mutant violates; for other scenarios, the one that even the unchanged
+     *     protocol violates, or null
+     * @param tries how many random scenarios it took to find this one; 0 if it was written by hand
      */
     record Entry(String name, Property property, long tries, SimulatedScenario scenario) {
         Mutant mutant() {
@@ -27,7 +28,7 @@ final class SimulatedCorpus {
             return Mutant.NONE;
         }
 
-        /** What no protocol could keep here. */
+        /** Returns the property that no protocol could keep in this scenario, or null. */
         Property inherent() {
             return mutant() == Mutant.NONE ? property : null;
         }
@@ -35,7 +36,7 @@ final class SimulatedCorpus {
 
     static final List<Entry> ALL = read();
 
-    /** Near every mistake: what random scenarios begin from. */
+    /** The distinct scenarios. The generator mutates them, because they are close to violations. */
     static final List<SimulatedScenario> NEAR =
             ALL.stream().map(Entry::scenario).distinct().toList();
 

@@ -7,60 +7,63 @@ import java.util.Set;
 import java.util.SplittableRandom;
 
 /**
- * What happens in one simulation, as text {@code N3 T150 SILENT: ACQ(c0,x,1000) WAIT(10) FLUSH(n2)}.
+ * The steps of one simulation. The text form is {@code N3 T150 SILENT: ACQ(c0,x,1000) WAIT(10) FLUSH(n2)}.
  *
- * @param servers N
+ * @param servers the number of servers
  * @param timeout the node timeout, in milliseconds
- * @param silent whether a call whose message is lost never ends; else it fails after a while
- * @param fresh whether the servers are new ones; else a deployment in use
+ * @param silent whether a request never completes if a message is lost; otherwise it fails after a while
+ * @param fresh whether the servers start empty; otherwise they are already initialised
  */
 record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh, List<Step> steps) {
     static final int CLIENTS = 3;
 
-    /** The letters say what a step's three numbers are: c client, k name, m some servers, n server, t milliseconds. */
+    /**
+     * The kinds of step. The letters list a step's arguments: c a client, k a name, m a set of servers, n a server, t
+     * milliseconds.
+     */
     enum Kind {
-        /** Acquires a name, for a lease of t. */
+        /** The client acquires a name with a lease of t. */
         ACQ("ckt"),
-        /** Acquires once more for the owner of the claim. */
+        /** The client acquires again with the same owner. */
         AGAIN("ck"),
-        /** Gives up an attempt that is under way. */
+        /** The client abandons its current attempt. */
         ABANDON("ck"),
         REL("ck"),
-        /** Renews all claims. */
+        /** The client renews all its claims. */
         RENEW("c"),
         WAIT("t"),
-        /** Waits until so long before the first claim ends. */
+        /** Time passes until t before the earliest deadline. */
         EDGE("t"),
-        /** Reads and, after t, writes a resource that is guarded by the first name's token. */
+        /** The client reads a resource that the first name's token fences, and writes it after t. */
         WRITE("ct"),
         PAUSE("ct"),
-        /** The client's process ends, and a new one begins. */
+        /** The client's process crashes, and a new one starts. */
         CRASH("c"),
-        /** The client's wall clock is so far ahead from now on. */
+        /** The client's wall clock is t ahead from now on. */
         SKEW("ct"),
-        /** The next request to each of these servers takes longer by t. */
+        /** The client's next request to each of these servers is delayed by t. */
         SLOWQ("cmt"),
-        /** The next reply. */
+        /** The next response from each of these servers is delayed by t. */
         SLOWP("cmt"),
-        /** The next request is lost. */
+        /** The client's next request to each of these servers is lost. */
         DROPQ("cm"),
         DROPP("cm"),
-        /** The next request comes a second time, after t. */
+        /** The client's next request to each of these servers arrives a second time, t later. */
         DUP("cmt"),
-        /** The server's clock jumps. */
+        /** The server's clock steps by t. */
         JUMP("nt"),
-        /** The server cannot be reached for a time. */
+        /** The server is unreachable for t. */
         DOWN("nt"),
-        /** The server's data are gone. */
+        /** The server loses all its data. */
         FLUSH("n"),
-        /** The server's process starts anew, with its data. */
+        /** The server restarts with its data. */
         RESTART("n"),
         SNAP("n"),
-        /** The server's process starts anew, with the data of the last snapshot, or none. */
+        /** The server restarts with the data of its last snapshot, or empty if it has none. */
         ROLL("n"),
-        /** The client looks at the deployment, and initialises it if it is new. */
+        /** The client runs its checks at connect, and restores the deployment if necessary. */
         START("c"),
-        /** An operator's command. */
+        /** An operator initialises the servers that have no state. */
         REPAIR("c"),
         /** The client restarts, with a spare server in place of the last one. */
         MOVE("c"),
@@ -78,7 +81,10 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         }
     }
 
-    /** One step: c is a client, a a name, server or mask of servers, t milliseconds. */
+    /**
+     * One step. {@code c} is a client; {@code a} is a name, a server or a bit mask of servers; {@code t} is in
+     * milliseconds.
+     */
     record Step(Kind kind, int c, int a, long t) {
         @Override
         public String toString() {
@@ -119,7 +125,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         List<Step> steps = new ArrayList<>();
         for (String word : text.substring(colon + 1).trim().split("\\s+", -1)) {
             if (word.isEmpty()) {
-                continue; // No steps at all.
+                continue; // The scenario has no steps.
             }
             int open = word.indexOf('(');
             Kind kind = Kind.valueOf(word.substring(0, open));
@@ -159,9 +165,9 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         return new SimulatedScenario(servers, timeout, silent, fresh, others);
     }
 
-    // ------------------------------------------------------------------------------------------------- generator
+    // ---- The generator
 
-    /** Which faults may happen. */
+    /** The sets of faults that a generated scenario may contain. */
     enum Faults {
         NET(false),
         JUMPS(false, Kind.JUMP, Kind.JUMP, Kind.JUMP),
@@ -182,7 +188,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
                 Kind.START,
                 Kind.REPAIR);
 
-        @SuppressWarnings("ImmutableEnumChecker") // Never changed after the constructor.
+        @SuppressWarnings("ImmutableEnumChecker") // The list never changes after the constructor.
         private final List<Kind> kinds = new ArrayList<>();
 
         Faults(boolean few, Kind... more) {
@@ -306,7 +312,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         return steps;
     }
 
-    /** The scenario of this seed: a mutation of one or two of these, or random. */
+    /** Generates the scenario for this seed, either at random or by mutating one or two of the given scenarios. */
     static SimulatedScenario of(long seed, Faults faults, int servers, List<SimulatedScenario> near) {
         SplittableRandom random = new SplittableRandom(seed);
         List<SimulatedScenario> fit = near.stream()
@@ -331,7 +337,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         return new SimulatedScenario(servers, random.nextBoolean() ? 150 : 1500, random.nextBoolean(), fresh, steps);
     }
 
-    /** Smaller ones, each by one change. */
+    /** Returns the candidates for shrinking, each of which is simpler by one change. */
     List<SimulatedScenario> smaller() {
         List<SimulatedScenario> all = new ArrayList<>();
         for (int size = Math.max(1, steps.size() / 2); size >= 1; size /= 2) {

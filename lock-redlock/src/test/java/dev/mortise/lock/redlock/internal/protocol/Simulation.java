@@ -34,30 +34,30 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * A scenario in virtual time, on one thread: the clients are the real {@link Protocol}, the servers {@link ModelServer}s,
- * the network and the clocks are of here. The same scenario always takes the same course. What happened is judged at the
- * end, and then it is seen whether the lock still works.
+ * Runs a scenario deterministically, in virtual time and on one thread. The clients are the real {@link Protocol}, the
+ * servers are {@link ModelServer}s, and this class simulates the network and the clocks. After the last step it checks
+ * that the lock still works, and then checks the history.
  */
 final class Simulation {
-    /** What must hold. */
+    /** The properties that the simulation checks. */
     enum Property {
-        /** No token is given twice. */
+        /** No token is granted twice. */
         F1,
-        /** An acquisition that began after a grant was answered gets a larger token. */
+        /** An acquire that starts after a grant has returned gets a larger token. */
         F2,
         /** Tokens grow in the order of holding. */
         F3,
         /** A resource guarded by tokens loses no update. */
         F5,
-        /** Two holders who count on their leases never overlap. */
+        /** Two holders that rely on their leases never overlap. */
         S1,
         /** A renewal is confirmed only if a majority kept the claim of that owner with that token. */
         S6,
-        /** Neither a refused attempt nor a release leaves anything behind, where no message was lost or late. */
+        /** A refused attempt or a release leaves no key behind, unless a message was lost or delayed. */
         G1,
         /** When the faults have ended, a free lock is granted. */
         L1,
-        /** The protocol threw something. */
+        /** The protocol throws no unexpected exception. */
         D0
     }
 
@@ -65,7 +65,7 @@ final class Simulation {
 
     static final Terms TERMS = new Terms(400, 1000);
 
-    /** An arbitrary day; the servers' clocks begin here. */
+    /** The servers' clocks start at this arbitrary time, in microseconds since 1970. */
     private static final long BEGIN = 1_795_000_000_000_000L;
 
     private static final long MILLI = 1000;
@@ -94,7 +94,7 @@ final class Simulation {
     private final Set<String> faulted = new HashSet<>();
     private final IdentityHashMap<List<Kept>, int[]> reallyKept = new IdentityHashMap<>();
 
-    /** In microseconds. */
+    /** The virtual time, in microseconds. */
     private long now;
 
     private long numbers;
@@ -111,12 +111,15 @@ final class Simulation {
 
     final List<Finding> findings = new ArrayList<>();
 
-    /** What is not promised, because a server's clock jumped, an operator took a risk, or nobody remembered. */
+    /**
+     * Violations that the protocol does not promise to prevent: after a server's clock step, an operator's
+     * initialisation, or the loss of all servers' state.
+     */
     final List<Finding> excused = new ArrayList<>();
 
     int grants;
 
-    /** A grant, and how long its owner counts on it. */
+    /** A grant, and the time until which its holder relies on it. */
     private static final class Claim {
         private int client;
         private int name;
@@ -155,10 +158,10 @@ final class Simulation {
         private final Acquisition[] attempts = new Acquisition[2];
         private final String[] attemptOwners = new String[2];
 
-        /** Owners of attempts without an outcome, which are yet to be released. */
+        /** For each name, the claim of an attempt with an unknown outcome that has not been released yet. */
         private final Claim[] unknown = new Claim[2];
 
-        // Of mutants.
+        // Only mutants use the following fields.
         private long settlesFrom = -1;
         private final Map<String, Integer> counts = new HashMap<>();
         private final IdentityHashMap<List<Kept>, int[]> renewals = new IdentityHashMap<>();
@@ -212,12 +215,15 @@ final class Simulation {
             return (long) (now * CLIENT_SPEEDS[id] * 1000);
         }
 
-        /** In milliseconds, so that clients propose the same token now and then. */
+        /**
+         * Returns the wall clock in microseconds. It ticks in whole milliseconds, so that clients sometimes propose the
+         * same token.
+         */
         long wall() {
             return BEGIN + now / MILLI * MILLI + skew * MILLI;
         }
 
-        /** When the client's ticker shows this. */
+        /** Returns the virtual time at which the client's ticker has this reading. */
         long when(long ticker) {
             return (long) (ticker / CLIENT_SPEEDS[id] / 1000);
         }
@@ -241,7 +247,7 @@ final class Simulation {
         this.trace = traced ? new ArrayList<>() : null;
         this.n = scenario.servers();
         this.majority = n / 2 + 1;
-        this.servers = new ModelServer[n + 1]; // The last one is the spare.
+        this.servers = new ModelServer[n + 1]; // The last server is the spare.
         this.serverAhead = new long[n + 1];
         this.downUntil = new long[n + 1];
         this.snapshots = new Object[n];
@@ -267,7 +273,7 @@ final class Simulation {
         }
     }
 
-    /** Runs it, and says what was found. */
+    /** Runs the scenario, and returns the simulation with its findings. */
     static Simulation run(SimulatedScenario scenario, Mutant mutant) {
         Simulation simulation = new Simulation(scenario, mutant, false);
         simulation.run();
@@ -322,7 +328,7 @@ final class Simulation {
         return name == 0 ? "x" : "y";
     }
 
-    // ------------------------------------------------------------------------------------------------- time
+    // ---- Time
 
     private void at(long time, Runnable run) {
         events.add(new Event(time, numbers++, run));
@@ -337,7 +343,7 @@ final class Simulation {
         now = Math.max(now, until);
     }
 
-    /** On a client that may pause, or be gone. */
+    /** Runs the work on a client. Defers it while the client is paused, and drops it if that process has crashed. */
     private void on(Client c, int process, Runnable run) {
         if (c.process != process) {
             return;
@@ -349,7 +355,7 @@ final class Simulation {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- network
+    // ---- Network
 
     private <T> CompletableFuture<T> send(
             Client c, int node, List<String> owners, Supplier<String> what, Function<ModelServer, T> call) {
@@ -447,7 +453,9 @@ final class Simulation {
         });
     }
 
-    /** A server as a client's protocol sees it; and where those mutants sit that are not in the servers. */
+    /**
+     * A server as a client's protocol sees it, through the simulated network. It also implements most client mutants.
+     */
     private final class Remote implements Node {
         private final Client c;
         private final int node;
@@ -646,7 +654,7 @@ final class Simulation {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- clients
+    // ---- Clients
 
     private void acquire(Client c, int name, long leaseMillis) {
         if (c.attempts[name] != null || c.holds[name] != null) {
@@ -703,7 +711,7 @@ final class Simulation {
         }
     }
 
-    /** From when on the holder no longer counts on it. */
+    /** Sets the claim's deadline, and ends the hold when that passes. */
     private void counted(Client c, Claim claim, long since) {
         claim.untilTicker = since + claim.leaseMillis * 1_000_000 - Quorum.margin(claim.leaseMillis);
         claim.until = c.when(claim.untilTicker);
@@ -838,7 +846,7 @@ final class Simulation {
         });
     }
 
-    // ------------------------------------------------------------------------------------------------- steps
+    // ---- Steps
 
     void run() {
         for (Step step : scenario.steps()) {
@@ -989,9 +997,9 @@ final class Simulation {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- liveness
+    // ---- Liveness
 
-    /** No faults any more: does the lock still work? */
+    /** Ends all faults, and checks that every client can still get the lock. */
     private void works() {
         log(() -> "-- the faults end");
         for (Client c : clients) {
@@ -1014,7 +1022,8 @@ final class Simulation {
         for (ModelServer server : servers) {
             busy = Math.max(busy, server.busyMillis());
         }
-        boolean old = busy > 3 * TERMS.longestMillis(); // A clock was set back: they are cut when somebody asks.
+        // A backward clock step leaves such keys, and the next proposal shortens them.
+        boolean old = busy > 3 * TERMS.longestMillis();
         if (old && !clocksJumped) {
             found(Property.L1, "a key lives for " + busy + " ms more");
             return;
@@ -1051,7 +1060,7 @@ final class Simulation {
         mended();
     }
 
-    /** With a client that is in use, every server votes again after a while. */
+    /** Checks that every server eventually votes again while a client keeps using the lock. */
     private void mended() {
         for (int i = 0; i < n; i++) {
             long begin = now;
@@ -1070,7 +1079,7 @@ final class Simulation {
         }
     }
 
-    // ------------------------------------------------------------------------------------------------- judgement
+    // ---- History checks
 
     private static boolean between(List<Long> losses, Claim a, Claim b) {
         long from = Math.min(a.asked, b.asked);

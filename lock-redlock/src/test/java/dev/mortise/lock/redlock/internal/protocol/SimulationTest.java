@@ -12,11 +12,14 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.ShrinkingMode;
 import org.junit.jupiter.api.Test;
 
-/** The protocol as it is, in virtual time against every fault at once: nothing that it promises is ever broken. */
+/**
+ * Runs the unchanged protocol in virtual time against combinations of all faults, and checks that it keeps its
+ * promises.
+ */
 class SimulationTest extends VirtualTimeProperty {
     private long grants;
 
-    /** Those that once broke a protocol come first: drafts of it, and its mutants. */
+    /** Runs the corpus, whose scenarios break flawed variants of the protocol. */
     @Test
     void holdsInWhatBrokeOthers() {
         List<String> broken = new ArrayList<>();
@@ -35,7 +38,7 @@ class SimulationTest extends VirtualTimeProperty {
         assertThat(broken).isEmpty();
     }
 
-    /** The same seeds give the same courses, or no finding could be looked into. */
+    /** A scenario must give the same trace every time, or a failure could not be investigated. */
     @Test
     void isDeterministic() {
         for (SimulatedCorpus.Entry entry : SimulatedCorpus.ALL) {
