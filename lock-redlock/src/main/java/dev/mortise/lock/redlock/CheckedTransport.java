@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.redlock.internal.protocol.Failures;
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -47,7 +47,7 @@ final class CheckedTransport implements Transport {
             }
             return check(run).handle((unused, failure) -> {
                 if (!run.equals(approved)) {
-                    throw new CompletionException(new Silence(Failures.why(failure), true, null));
+                    throw new CompletionException(new RequestFailure(Failures.why(failure), true, null));
                 }
                 return response;
             });
@@ -75,7 +75,7 @@ final class CheckedTransport implements Transport {
             if (response.size() == 3 && call.equals(response.get(0))) {
                 String problem = requirements.problem(name(), String.valueOf(response.get(2)));
                 if (problem != null) {
-                    throw new CompletionException(new Silence(Failures.UNSUITABLE + problem, false, null));
+                    throw new CompletionException(new RequestFailure(Failures.UNSUITABLE + problem, false, null));
                 }
                 approved = String.valueOf(response.get(1));
             }

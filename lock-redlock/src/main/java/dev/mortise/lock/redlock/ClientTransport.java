@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.redlock.internal.protocol.Failures;
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -60,7 +60,7 @@ final class ClientTransport implements Transport {
             Script script, boolean whole, List<String> keys, List<String> arguments) {
         CompletableFuture<List<Object>> result = new CompletableFuture<>();
         if (client.isShutdown()) {
-            result.completeExceptionally(new Silence("the Redisson client is shut down", false, null));
+            result.completeExceptionally(new RequestFailure("the Redisson client is shut down", false, null));
             return result;
         }
         List<Object> names = List.copyOf(keys);
@@ -78,12 +78,12 @@ final class ClientTransport implements Transport {
                         } else if (failure != null && Failures.cause(failure) instanceof RedisNoScriptException) {
                             result.completeExceptionally(new NoScript());
                         } else {
-                            result.completeExceptionally(new Silence(
+                            result.completeExceptionally(new RequestFailure(
                                     failure == null ? "empty response" : ServerConnection.reason(failure), true, null));
                         }
                     });
         } catch (RuntimeException e) {
-            result.completeExceptionally(new Silence(ServerConnection.reason(e), true, null));
+            result.completeExceptionally(new RequestFailure(ServerConnection.reason(e), true, null));
         }
         return result;
     }

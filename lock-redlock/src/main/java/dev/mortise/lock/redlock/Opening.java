@@ -55,11 +55,11 @@ final class Opening {
     private final Alarm alarm;
 
     private final List<StoreUri.Host> hosts;
-    private final Wires transports;
+    private final TransportFactory transports;
     private final List<Transport> opened = new CopyOnWriteArrayList<>();
     private final Runnable onClose;
 
-    interface Wires {
+    interface TransportFactory {
         /**
          * Returns a transport for each host. If the application supplies the clients, returns theirs and ignores the
          * hosts.
@@ -75,7 +75,7 @@ final class Opening {
             BackendContext context,
             Alarm alarm,
             List<StoreUri.Host> hosts,
-            Wires transports,
+            TransportFactory transports,
             Runnable onClose) {
         this.store = store;
         this.terms = terms;
@@ -186,7 +186,7 @@ final class Opening {
     List<String> initialise() {
         return administer(
                 "initialise",
-                protocol -> protocol.repair()
+                protocol -> protocol.initialise()
                         .thenApply(admitted -> lines(
                                 admitted,
                                 " was initialised, and votes from now on",

@@ -42,7 +42,7 @@ final class Probe {
         try {
             for (int tries = 1; ; tries++) {
                 try {
-                    judge(ask(waitForAll));
+                    evaluate(probeAll(waitForAll));
                     return;
                 } catch (StoreFailure e) {
                     if (tries == TRIES || !e.isTransient()) {
@@ -57,7 +57,7 @@ final class Probe {
     }
 
     /** Probes all servers. Each result is empty if the server passed, and otherwise gives the reason. */
-    private List<CompletableFuture<String>> ask(boolean waitForAll) throws InterruptedException {
+    private List<CompletableFuture<String>> probeAll(boolean waitForAll) throws InterruptedException {
         Semaphore responses = new Semaphore(0);
         List<CompletableFuture<String>> results = nodes.stream()
                 .map(node -> node.probe().handle((passed, failure) -> failure == null ? "" : Failures.why(failure)))
@@ -77,7 +77,7 @@ final class Probe {
         return results;
     }
 
-    private void judge(List<CompletableFuture<String>> results) throws StoreFailure {
+    private void evaluate(List<CompletableFuture<String>> results) throws StoreFailure {
         StringJoiner problems = new StringJoiner("; ");
         int passed = 0;
         for (int i = 0; i < nodes.size(); i++) {

@@ -112,11 +112,11 @@ final class RedisNode implements Node {
             long generation = parts.get(0).join().generation();
             for (CompletableFuture<Renewed> part : parts) {
                 Renewed some = part.join();
-                if (some.mark() != null) {
+                if (some.lossId() != null) {
                     return some;
                 }
                 if (some.generation() != generation) {
-                    throw new CompletionException(new Silence("its generation changed meanwhile", true, null));
+                    throw new CompletionException(new RequestFailure("its generation changed meanwhile", true, null));
                 }
                 live.addAll(some.live());
             }
@@ -143,9 +143,9 @@ final class RedisNode implements Node {
             arguments.add(String.valueOf(each.leaseMillis()));
         }
         return call(script, keys, arguments, () -> true, a -> {
-            String mark = text(a, 2);
-            if (!mark.isEmpty()) {
-                return new Renewed(mark, List.of(), 0, 0);
+            String lossId = text(a, 2);
+            if (!lossId.isEmpty()) {
+                return new Renewed(lossId, List.of(), 0, 0);
             }
             String live = text(a, 3);
             List<Boolean> each = new ArrayList<>(kept.size());
@@ -157,11 +157,11 @@ final class RedisNode implements Node {
     }
 
     @Override
-    public CompletableFuture<Memory> memory(String addresses) {
+    public CompletableFuture<ServerState> state(String addresses) {
         return call(Script.MEMORY, List.of(StoredLayout.META), List.of(addresses), () -> true, a -> {
-            String mark = text(a, 2);
-            return new Memory(
-                    mark.isEmpty() ? null : mark,
+            String lossId = text(a, 2);
+            return new ServerState(
+                    lossId.isEmpty() ? null : lossId,
                     number(a, 3),
                     number(a, 4),
                     number(a, 5),
@@ -175,12 +175,12 @@ final class RedisNode implements Node {
     }
 
     @Override
-    public CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster) {
+    public CompletableFuture<Boolean> join(String lossId, Terms terms, long floor, Admission admission, Roster roster) {
         return call(
                 Script.JOIN,
                 List.of(StoredLayout.META),
                 List.of(
-                        mark,
+                        lossId,
                         String.valueOf(floor),
                         StoredLayout.stored(terms),
                         admission.name(),
@@ -256,7 +256,9 @@ final class RedisNode implements Node {
         });
     }
 
-    /** Completes when the server has passed the checks of its {@link CheckedTransport} and is no other node's server. */
+    /**
+     * Completes when the server has passed the checks of its {@link CheckedTransport} and is no other node's server.
+     */
     CompletableFuture<Boolean> probe() {
         return call(Script.PROBE, List.of(), List.of(), () -> true, a -> true);
     }
@@ -292,17 +294,19 @@ final class RedisNode implements Node {
                         read(answer, arguments.get(0), reader, result);
                     } else if (failure != null && Failures.cause(failure) instanceof Transport.NoScript) {
                         if (whole) {
-                            result.completeExceptionally(new Silence("does not accept scripts", false, null));
+                            result.completeExceptionally(new RequestFailure("does not accept scripts", false, null));
                         } else if (!wanted.still()) {
-                            teach(script, keys, arguments);
-                            result.completeExceptionally(new Silence(
+                            loadScript(script, keys, arguments);
+                            result.completeExceptionally(new RequestFailure(
                                     "did not have the script cached; the request is not retried", false, null));
                         } else {
                             send(script, true, keys, arguments, wanted, reader, result);
                         }
                     } else {
                         result.completeExceptionally(
-                                failure == null ? new Silence("empty response", true, null) : Failures.cause(failure));
+                                failure == null
+                                        ? new RequestFailure("empty response", true, null)
+                                        : Failures.cause(failure));
                     }
                 });
     }
@@ -312,7 +316,7 @@ final class RedisNode implements Node {
      * script's text with a dummy owner and token 0, which is always refused. Otherwise a server would never vote if
      * locks are held for less than its response time.
      */
-    private void teach(Script script, List<String> keys, List<String> arguments) {
+    private void loadScript(Script script, List<String> keys, List<String> arguments) {
         if (script == Script.PROPOSE) {
             List<String> harmless = new ArrayList<>(arguments);
             harmless.set(1, "-");
@@ -327,21 +331,22 @@ final class RedisNode implements Node {
         try {
             if (!text(answer, 0).equals(call)) {
                 transport.distrust("received a response to a different request");
-                result.completeExceptionally(new Silence("its responses did not match the requests", true, null));
+                result.completeExceptionally(
+                        new RequestFailure("its responses did not match the requests", true, null));
                 return;
             }
             String its = text(answer, 1);
             if (!its.isEmpty() && !its.equals(run)) {
                 Optional<RedisNode> twin = twins.claim(this, its);
                 if (twin.isPresent()) {
-                    result.completeExceptionally(
-                            new Silence(Failures.TWIN + twin.get().name() + "; list independent servers", true, null));
+                    result.completeExceptionally(new RequestFailure(
+                            Failures.TWIN + twin.get().name() + "; list independent servers", true, null));
                     return;
                 }
             }
             result.complete(reader.apply(answer));
         } catch (RuntimeException e) {
-            result.completeExceptionally(new Silence("invalid response: " + e, true, null));
+            result.completeExceptionally(new RequestFailure("invalid response: " + e, true, null));
         }
     }
 

@@ -7,8 +7,8 @@ import dev.mortise.lock.spi.BackendContext;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides whether one call is sent again. Connections that a firewall dropped are noticed only by a timeout, and the next
- * request gets new ones. Used by the calling thread only.
+ * Decides whether one call is sent again. Connections that a firewall dropped are noticed only by a timeout, and the
+ * next request gets new ones. Used by the calling thread only.
  */
 final class Resends {
     /** How many immediate failures are retried. A connection may be replaced just after a request was sent on it. */

@@ -4,7 +4,7 @@ import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import io.netty.util.Timeout;
 import io.netty.util.Timer;
 import java.util.ArrayDeque;
@@ -132,7 +132,7 @@ final class ServerConnection implements Transport {
             return open.send(command, words);
         }
         refuse.run();
-        return call.answer;
+        return call.response;
     }
 
     /**
@@ -142,7 +142,7 @@ final class ServerConnection implements Transport {
     private static final class Queued {
         private final RedisCommand<List<Object>> command;
         private final Object[] words;
-        private final CompletableFuture<List<Object>> answer = new CompletableFuture<>();
+        private final CompletableFuture<List<Object>> response = new CompletableFuture<>();
 
         Queued(RedisCommand<List<Object>> command, Object[] words) {
             this.command = command;
@@ -176,8 +176,8 @@ final class ServerConnection implements Transport {
      */
     private Runnable queue(Queued call) {
         if (!opening && (closed || System.nanoTime() - retryAt < 0)) {
-            Silence silence = new Silence(closed ? CLOSED : failure, false, null);
-            return () -> call.answer.completeExceptionally(silence);
+            RequestFailure error = new RequestFailure(closed ? CLOSED : failure, false, null);
+            return () -> call.response.completeExceptionally(error);
         }
         queue.add(call);
         return open();
@@ -233,38 +233,38 @@ final class ServerConnection implements Transport {
                 .connectAsync()
                 .toCompletableFuture()
                 .thenCompose(connection -> {
-                    Session made = new Session(connection);
+                    Session created = new Session(connection);
                     CompletableFuture<Object> broken = new CompletableFuture<>();
                     // This listener runs before Redisson's handler, which would reconnect and replace the channel.
                     // Redisson also never fails a command that was sent before the connection broke.
                     connection.getChannel().closeFuture().addListener(f -> {
-                        made.end("the connection broke");
-                        broken.completeExceptionally(new Silence("the connection broke", false, null));
+                        created.end("the connection broke");
+                        broken.completeExceptionally(new RequestFailure("the connection broke", false, null));
                     });
                     CompletableFuture<?> ping = connection
                             .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
                             .toCompletableFuture();
-                    return CompletableFuture.anyOf(ping, broken).handle((pong, silence) -> {
+                    return CompletableFuture.anyOf(ping, broken).handle((pong, error) -> {
                         // An error for a forbidden or unknown PING still proves that the server responds.
-                        if (silence != null && !NO_PING.matcher(reason(silence)).find()) {
-                            made.end(reason(silence));
-                            throw new CompletionException(silence);
+                        if (error != null && !NO_PING.matcher(reason(error)).find()) {
+                            created.end(reason(error));
+                            throw new CompletionException(error);
                         }
-                        return made;
+                        return created;
                     });
                 })
-                .whenComplete((made, silence) -> {
+                .whenComplete((created, error) -> {
                     if (!over.compareAndSet(false, true)) {
-                        if (made != null) {
-                            made.end("connected too late");
+                        if (created != null) {
+                            created.end("connected too late");
                         }
                         return;
                     }
                     limit.cancel();
-                    if (made == null) {
-                        failed(silence == null ? "not connected" : whyNotConnected(silence));
+                    if (created == null) {
+                        failed(error == null ? "not connected" : whyNotConnected(error));
                     } else {
-                        opened(made);
+                        opened(created);
                     }
                 });
     }
@@ -274,32 +274,32 @@ final class ServerConnection implements Transport {
         return diagnosis == null ? reason(failure) : diagnosis.describe();
     }
 
-    private void opened(Session made) {
+    private void opened(Session created) {
         synchronized (lock) {
             opening = false;
-            if (!closed && !made.ended.get()) {
+            if (!closed && !created.ended.get()) {
                 backoff.reset();
                 connected = true;
                 for (Queued call = queue.poll(); call != null; call = queue.poll()) {
-                    CompletableFuture<List<Object>> answer = call.answer;
-                    CompletableFuture<List<Object>> unused = made.send(call.command, call.words)
-                            .whenComplete((list, silence) -> {
-                                if (silence != null) {
-                                    answer.completeExceptionally(silence);
+                    CompletableFuture<List<Object>> response = call.response;
+                    CompletableFuture<List<Object>> unused = created.send(call.command, call.words)
+                            .whenComplete((list, error) -> {
+                                if (error != null) {
+                                    response.completeExceptionally(error);
                                 } else {
-                                    answer.complete(list);
+                                    response.complete(list);
                                 }
                             });
                 }
                 // Publish the session only after the queue is sent, so that no request overtakes it. A failed send may
                 // have ended the session, and nothing would replace it then.
-                if (!made.ended.get()) {
-                    session = made;
+                if (!created.ended.get()) {
+                    session = created;
                     return;
                 }
             }
         }
-        made.end(CLOSED);
+        created.end(CLOSED);
         failed("the connection broke");
     }
 
@@ -313,7 +313,7 @@ final class ServerConnection implements Transport {
             queue.clear();
         }
         for (Queued call : refused) {
-            call.answer.completeExceptionally(new Silence(why, false, null));
+            call.response.completeExceptionally(new RequestFailure(why, false, null));
         }
     }
 
@@ -333,42 +333,43 @@ final class ServerConnection implements Transport {
         CompletableFuture<List<Object>> send(RedisCommand<List<Object>> command, Object[] words) {
             Waiting call = new Waiting(System.nanoTime());
             waiting.add(call);
-            CompletableFuture<List<Object>> answer = new CompletableFuture<>();
-            CompletableFuture<List<Object>> unused = answer.whenComplete((list, silence) -> {
+            CompletableFuture<List<Object>> response = new CompletableFuture<>();
+            CompletableFuture<List<Object>> unused = response.whenComplete((list, error) -> {
                 waiting.remove(call);
                 if (list != null) {
                     call.complete(list);
-                } else if (silence instanceof RedisNoScriptException) {
+                } else if (error instanceof RedisNoScriptException) {
                     call.completeExceptionally(new NoScript());
                 } else {
-                    call.completeExceptionally(new Silence(
-                            silence == null ? "empty response" : reason(silence), mayHaveRun(silence), null));
+                    call.completeExceptionally(new RequestFailure(
+                            error == null ? "empty response" : reason(error), mayHaveRun(error), null));
                 }
             });
             if (ended.get()) {
-                answer.completeExceptionally(new Silence("the connection broke", false, null));
+                response.completeExceptionally(new RequestFailure("the connection broke", false, null));
                 return call;
             }
             try {
                 // Netty would write at once from its own thread, ahead of what other threads have queued.
-                connection.getChannel().eventLoop().execute(() -> write(command, words, answer));
+                connection.getChannel().eventLoop().execute(() -> write(command, words, response));
             } catch (RejectedExecutionException e) {
-                answer.completeExceptionally(new Silence(CLOSED, false, null));
+                response.completeExceptionally(new RequestFailure(CLOSED, false, null));
             }
             if (ended.get()) {
                 // The session may have ended before this request was added to the pending ones.
-                answer.completeExceptionally(new Silence("the connection broke", true, null));
+                response.completeExceptionally(new RequestFailure("the connection broke", true, null));
             }
             watch(timeout);
             return call;
         }
 
-        private void write(RedisCommand<List<Object>> command, Object[] words, CompletableFuture<List<Object>> answer) {
+        private void write(
+                RedisCommand<List<Object>> command, Object[] words, CompletableFuture<List<Object>> response) {
             connection
-                    .send(new CommandData<>(answer, StringCodec.INSTANCE, command, words))
+                    .send(new CommandData<>(response, StringCodec.INSTANCE, command, words))
                     .addListener(written -> {
                         if (!written.isSuccess()) {
-                            answer.completeExceptionally(new Silence("the connection broke", true, null));
+                            response.completeExceptionally(new RequestFailure("the connection broke", true, null));
                         }
                     });
         }
@@ -376,14 +377,14 @@ final class ServerConnection implements Transport {
         private void watch(long nanos) {
             if (!waiting.isEmpty() && watched.compareAndSet(false, true)) {
                 try {
-                    Timeout unused = timer.newTimeout(t -> look(), nanos, TimeUnit.NANOSECONDS);
+                    Timeout unused = timer.newTimeout(t -> checkTimeout(), nanos, TimeUnit.NANOSECONDS);
                 } catch (IllegalStateException e) {
                     watched.set(false); // The timer has stopped, because this client was closed.
                 }
             }
         }
 
-        private void look() {
+        private void checkTimeout() {
             watched.set(false);
             Waiting oldest = waiting.peek();
             if (oldest != null) {
@@ -416,7 +417,7 @@ final class ServerConnection implements Transport {
                 }
             }
             for (Waiting call : new ArrayList<>(waiting)) {
-                call.completeExceptionally(new Silence(why, true, null));
+                call.completeExceptionally(new RequestFailure(why, true, null));
             }
             waiting.clear();
             again.run();
@@ -435,7 +436,7 @@ final class ServerConnection implements Transport {
      * Whether a failed request may have taken effect. An error reply counts, because a script can fail after a write.
      */
     private static boolean mayHaveRun(@Nullable Throwable failure) {
-        return !(failure instanceof Silence silence) || silence.mayHaveTakenEffect();
+        return !(failure instanceof RequestFailure error) || error.mayHaveTakenEffect();
     }
 
     /** Returns the failure's message without the command, which may contain a password. */

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock;
 
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -14,7 +14,8 @@ interface Transport {
      * {@link ClientTransport} does not.
      *
      * @param whole whether to send the script's text instead of its digest
-     * @return the script's result, as strings, longs and lists; fails only with {@link NoScript} or {@link Silence}
+     * @return the script's result, as strings, longs and lists; fails only with {@link NoScript} or
+     *     {@link RequestFailure}
      */
     CompletableFuture<List<Object>> run(Script script, boolean whole, List<String> keys, List<String> arguments);
 

@@ -110,7 +110,7 @@ class ClockTest {
      */
     @Test
     @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK")
-    void clocksOfServersStep() throws Exception {
+    void tokensGrowWhileServerClocksStep() throws Exception {
         Optional<ClockShim> shim = ClockShim.compiled();
         List<ClockShim.Clock> clocks = new ArrayList<>();
         try (Deployment five = new Deployment(0).option("attempt", "2s").option("longest-lease", "2s")) {
@@ -203,7 +203,7 @@ class ClockTest {
 
     /** Two clients propose the same token at the same time. At most one of them gets it. */
     @Test
-    void sameTokenIsProposedByTwo() throws Exception {
+    void sameTokenIsGrantedAtMostOnce() throws Exception {
         try (Deployment five = patient()) {
             // Both clients use the same token, which is above the new deployment's floor.
             long floor = Long.parseLong((String) five.servers.get(0).ask("HGET", "mortise:redlock", "floor"));
@@ -250,7 +250,7 @@ class ClockTest {
 
     /** The clients' clocks are minutes or years apart, and step. Tokens still grow, and every client gets the lock. */
     @Test
-    void clocksOfClientsAreWrong() throws Exception {
+    void tokensGrowDespiteWrongClientClocks() throws Exception {
         try (Deployment five = patient()) {
             long[] steps = new long[4];
             Client[] clients = new Client[4];
@@ -290,7 +290,7 @@ class ClockTest {
 
     /** An attempt that runs out of time without finding a holder fails, instead of reporting "held". */
     @Test
-    void noTimeIsNotHeld() throws Exception {
+    void runningOutOfTimeIsAFailureNotARefusal() throws Exception {
         assertThatThrownBy(() -> outOfTime(Answer.STALE))
                 .hasCauseInstanceOf(StoreFailure.class)
                 .hasMessageContaining("no holder was found");
@@ -307,7 +307,7 @@ class ClockTest {
                         return CompletableFuture.completedFuture(
                                 new Node.Vote(answer, ((Node.Proposal) arguments[0]).token(), 0, "", 1));
                     }
-                    if (method.getName().equals("memory")) {
+                    if (method.getName().equals("state")) {
                         return new CompletableFuture<>();
                     }
                     assertThat(method.getName()).isEqualTo("name");

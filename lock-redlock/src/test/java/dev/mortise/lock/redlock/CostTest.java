@@ -100,7 +100,7 @@ class CostTest {
 
     /** A client whose clock is behind the others' tokens needs a second round only once, and then keeps up. */
     @Test
-    void oneCallAlsoWhereOthersHaveFastClocks() throws InterruptedException {
+    void clientWithASlowClockKeepsUp() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
         LockBackend b = five.client(PATIENT);
         for (int i = 0; i < 3; i++) {
@@ -224,7 +224,7 @@ class CostTest {
      */
     @Test
     @Slow("request counts over several leases")
-    void idleCostsNothing() throws Exception {
+    void idleClientOnlyRenews() throws Exception {
         try (LockClient client = LockClient.connect(five.direct(), Map.of("lease", "9s"))) {
             Lease lease = client.lock("idle").acquire();
             settle();
@@ -241,7 +241,7 @@ class CostTest {
     /** Every key of a name expires within a day of its last use. */
     @Test
     @RealTime
-    void nothingGrows() throws InterruptedException {
+    void everyKeyOfANameExpires() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
         for (int i = 0; i < 20; i++) {
             holds.release(a, holds.sure(a, "grow-" + i, LEASE));

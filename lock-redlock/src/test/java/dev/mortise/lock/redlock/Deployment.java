@@ -126,8 +126,10 @@ final class Deployment implements AutoCloseable {
         return client;
     }
 
-    /** Whether a client has recorded the server's loss of state. A join empties {@code mrun}, and leaves {@code mark}. */
-    static boolean hasLossMark(RedisServer server) {
+    /**
+     * Whether a client has recorded the server's loss of state. A join empties {@code mrun}, and leaves {@code mark}.
+     */
+    static boolean hasLossId(RedisServer server) {
         return server.ask("HGET", StoredLayout.META, "mrun") instanceof String run && !run.isEmpty();
     }
 

@@ -132,21 +132,21 @@ class FaultTest {
      * Some responses are dropped on connections that stay open. No later response may be matched to the wrong request.
      */
     @Test
-    void answersAreNotMixedUp() throws InterruptedException {
+    void responsesAreNotMixedUp() throws InterruptedException {
         LockBackend a = five.client();
         LockBackend b = five.client();
         Hold held = atAllFive(b, "mixed");
         for (int round = 0; round < 20; round++) {
             five.proxies.forEach(p -> p.replies(TcpProxy.Mode.DROP));
             // All five servers accept this acquire, but their responses are dropped.
-            Thread asks = new Thread(() -> {
+            Thread acquirer = new Thread(() -> {
                 try {
                     a.acquire(Holds.claim("free", LEASE), Duration.ZERO);
                 } catch (LockStoreException | InterruptedException e) {
                     // The dropped responses may make this acquire fail.
                 }
             });
-            asks.start();
+            acquirer.start();
             long end = System.nanoTime() + 20_000_000;
             await().pollInterval(Duration.ofMillis(1)).until(() -> System.nanoTime() - end > 0);
             five.proxies.forEach(TcpProxy::heal);
@@ -155,14 +155,14 @@ class FaultTest {
             } catch (LockStoreException e) {
                 // A failure is also correct; only a grant would be wrong.
             }
-            asks.join();
+            acquirer.join();
         }
         assertThat(holds.release(b, held)).isTrue();
     }
 
     /** Without a majority, a call fails in time with each server's reason, and never reports "held". */
     @Test
-    void withoutAMajorityThereIsNoAnswer() throws InterruptedException {
+    void callsFailWithoutAMajority() throws InterruptedException {
         LockBackend a = five.client();
         LockBackend b = five.client();
         Hold hold = atAllFive(a, "three");

@@ -40,15 +40,15 @@ final class FiveServers implements Store, Faults {
             .option("longest-lease", LONGEST.toSeconds() + "s");
 
     /** Wraps each node to add a deliberate bug; null for none. */
-    private final UnaryOperator<Node> mistake;
+    private final UnaryOperator<Node> bug;
 
     FiveServers() {
         this(null);
     }
 
     /** Creates a store whose clients have a deliberate bug in how they handle the servers' responses. */
-    FiveServers(UnaryOperator<Node> mistake) {
-        this.mistake = mistake;
+    FiveServers(UnaryOperator<Node> bug) {
+        this.bug = bug;
         for (int i = 0; i < 5; i++) {
             deployment.add(faults.server(List.of("--appendonly", "yes", "--appendfsync", "always")));
         }
@@ -62,7 +62,7 @@ final class FiveServers implements Store, Faults {
 
     @Override
     public LockBackend connect(Duration callTimeout) {
-        return mistake == null ? deployment.client(callTimeout) : mistaken(callTimeout);
+        return bug == null ? deployment.client(callTimeout) : connectWithBug(callTimeout);
     }
 
     /** The ports that clients connect to. */
@@ -70,12 +70,12 @@ final class FiveServers implements Store, Faults {
         return deployment.proxies.stream().map(TcpProxy::port).toList();
     }
 
-    private LockBackend mistaken(Duration callTimeout) {
+    private LockBackend connectWithBug(Duration callTimeout) {
         Connections connector = new Connections();
         RedisNode.Twins twins = new RedisNode.Twins();
         long timeout = callTimeout.toNanos() / 4;
         List<Node> nodes = deployment.proxies.stream()
-                .map(each -> mistake.apply(new RedisNode(
+                .map(each -> bug.apply(new RedisNode(
                         connector.connection("127.0.0.1", each.port(), null, null, null, 0, timeout), twins)))
                 .toList();
         Protocol protocol = new Protocol(
@@ -117,7 +117,7 @@ final class FiveServers implements Store, Faults {
 
     @Override
     public Optional<String> uri() {
-        return mistake == null ? Optional.of(deployment.text()) : Optional.empty();
+        return bug == null ? Optional.of(deployment.text()) : Optional.empty();
     }
 
     @Override

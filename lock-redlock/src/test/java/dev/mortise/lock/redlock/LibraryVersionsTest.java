@@ -23,7 +23,9 @@ import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
-/** The application chooses the versions of Redisson and Netty. The POM copies the other ones to {@code target/versions}. */
+/**
+ * The application chooses the versions of Redisson and Netty. The POM copies the other ones to {@code target/versions}.
+ */
 @Slow("starts a JVM for each combination")
 class LibraryVersionsTest {
     @ParameterizedTest

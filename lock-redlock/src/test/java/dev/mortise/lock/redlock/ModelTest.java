@@ -9,10 +9,10 @@ import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
 import dev.mortise.lock.redlock.internal.protocol.Node.Look;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
 import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
 import dev.mortise.lock.redlock.internal.protocol.Node.Renewed;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
 import dev.mortise.lock.redlock.internal.protocol.TokenSource;
@@ -50,7 +50,7 @@ class ModelTest {
     }
 
     /** A minimal transport that opens a connection for each request. */
-    private final class PlainWire implements Transport {
+    private final class PlainTransport implements Transport {
         @Override
         public String name() {
             return "plain";
@@ -76,13 +76,13 @@ class ModelTest {
     }
 
     @Test
-    void answersAsTheScriptsDo() throws Exception {
+    void modelRespondsAsTheScriptsDo() throws Exception {
         SplittableRandom random = new SplittableRandom(4);
-        RedisNode real = new RedisNode(new PlainWire(), new RedisNode.Twins());
+        RedisNode real = new RedisNode(new PlainTransport(), new RedisNode.Twins());
         ModelServer model = new ModelServer("run0", () -> System.currentTimeMillis() * 1000, DAY / 1000, Mutant.NONE);
         // Maps each real loss id to the model's, because their texts differ.
-        Map<String, String> marks = new TreeMap<>();
-        Map<String, Integer> answers = new TreeMap<>();
+        Map<String, String> lossIds = new TreeMap<>();
+        Map<String, Integer> outcomes = new TreeMap<>();
         int restarts = 0;
         long base = System.currentTimeMillis() * 1000;
         String lastReal = "none";
@@ -91,7 +91,7 @@ class ModelTest {
             String owner = "owner" + random.nextInt(4);
             String call = "call" + i;
             long token = base + random.nextInt(2000);
-            String said;
+            String description;
             long generation = 1 + random.nextInt(3);
             String addresses = "list" + random.nextInt(2);
             switch (random.nextInt(17)) {
@@ -112,18 +112,18 @@ class ModelTest {
                             random.nextInt(20) == 0 ? OTHERS : TERMS);
                     Vote its = get(real.propose(proposal));
                     Vote ours = model.propose(call, proposal);
-                    said = "propose " + proposal + ": " + its + ", the model " + ours;
-                    assertThat(ours.answer()).as(said).isEqualTo(its.answer());
-                    assertThat(ours.fence()).as(said).isEqualTo(its.fence());
-                    assertThat(ours.generation()).as(said).isEqualTo(its.generation());
-                    near(ours.restMillis(), its.restMillis(), said);
+                    description = "propose " + proposal + ": " + its + ", the model " + ours;
+                    assertThat(ours.answer()).as(description).isEqualTo(its.answer());
+                    assertThat(ours.fence()).as(description).isEqualTo(its.fence());
+                    assertThat(ours.generation()).as(description).isEqualTo(its.generation());
+                    near(ours.restMillis(), its.restMillis(), description);
                     if (its.answer() == Answer.NO_MEMORY) {
-                        sameMark(marks, its.detail(), ours.detail(), said);
+                        assertSameLossId(lossIds, its.detail(), ours.detail(), description);
                         lastReal = its.detail();
                     } else {
-                        assertThat(ours.detail()).as(said).isEqualTo(its.detail());
+                        assertThat(ours.detail()).as(description).isEqualTo(its.detail());
                     }
-                    answers.merge(its.answer().name(), 1, Integer::sum);
+                    outcomes.merge(its.answer().name(), 1, Integer::sum);
                 }
                 case 5, 6, 7 -> {
                     List<Kept> kept = new ArrayList<>();
@@ -143,14 +143,14 @@ class ModelTest {
                             new TokenSource.Choice(random.nextInt(12) == 0 ? base + 3 * DAY : token + i, DAY);
                     Renewed its = get(step < 2 ? real.renew(kept) : real.regain(kept, ballot, step == 3));
                     Renewed ours = step < 2 ? model.renew(call, kept) : model.regain(call, kept, ballot, step == 3);
-                    said = "renew or regain " + step + kept + ": " + its + ", the model " + ours;
+                    description = "renew or regain " + step + kept + ": " + its + ", the model " + ours;
                     assertThat(ours)
-                            .as(said)
+                            .as(description)
                             .usingRecursiveComparison()
-                            .ignoringFields("mark")
+                            .ignoringFields("lossId")
                             .isEqualTo(its);
-                    sameMark(marks, its.mark(), ours.mark(), said);
-                    answers.merge(
+                    assertSameLossId(lossIds, its.lossId(), ours.lossId(), description);
+                    outcomes.merge(
                             (step < 2 ? "renewed " : step == 2 ? "confirmed " : "regained ")
                                     + its.live().contains(true),
                             1,
@@ -159,59 +159,63 @@ class ModelTest {
                 case 8, 9 -> {
                     long upTo = random.nextBoolean() ? token : Long.MAX_VALUE;
                     boolean its = get(real.release(name, owner, upTo));
-                    said = "release " + name + " " + owner;
-                    assertThat(model.release(name, owner, upTo)).as(said).isEqualTo(its);
-                    answers.merge("released " + its, 1, Integer::sum);
+                    description = "release " + name + " " + owner;
+                    assertThat(model.release(name, owner, upTo)).as(description).isEqualTo(its);
+                    outcomes.merge("released " + its, 1, Integer::sum);
                 }
                 case 10 -> {
-                    Memory its = get(real.memory(addresses));
-                    Memory ours = model.memory(call, addresses);
-                    said = "memory: " + its + ", the model " + ours;
-                    sameMark(marks, its.mark(), ours.mark(), said);
-                    assertThat(ours.high()).as(said).isEqualTo(its.high());
+                    ServerState its = get(real.state(addresses));
+                    ServerState ours = model.state(call, addresses);
+                    description = "memory: " + its + ", the model " + ours;
+                    assertSameLossId(lossIds, its.lossId(), ours.lossId(), description);
+                    assertThat(ours.high()).as(description).isEqualTo(its.high());
                     assertThat(ours)
-                            .as(said)
-                            .extracting(Memory::generation, Memory::listed, Memory::changed, Memory::movedFrom)
+                            .as(description)
+                            .extracting(
+                                    ServerState::generation,
+                                    ServerState::listed,
+                                    ServerState::changed,
+                                    ServerState::movedFrom)
                             .containsExactly(its.generation(), its.listed(), its.changed(), its.movedFrom());
-                    assertThat(model.lists()).as(said).containsExactlyInAnyOrderElementsOf(get(real.lists()));
-                    assertThat(ours.terms()).as(said).isEqualTo(its.terms());
-                    near(ours.nowMicros() / 1000, its.nowMicros() / 1000, said);
-                    near(ours.markAtMicros() / 1000, its.markAtMicros() / 1000, said);
-                    near(ours.readyAtMicros() / 1000, its.readyAtMicros() / 1000, said);
-                    if (its.mark() != null) {
-                        lastReal = its.mark();
+                    assertThat(model.lists()).as(description).containsExactlyInAnyOrderElementsOf(get(real.lists()));
+                    assertThat(ours.terms()).as(description).isEqualTo(its.terms());
+                    near(ours.nowMicros() / 1000, its.nowMicros() / 1000, description);
+                    near(ours.lostAtMicros() / 1000, its.lostAtMicros() / 1000, description);
+                    near(ours.readyAtMicros() / 1000, its.readyAtMicros() / 1000, description);
+                    if (its.lossId() != null) {
+                        lastReal = its.lossId();
                     }
                 }
                 case 11, 12 -> {
-                    String mark = random.nextInt(5) == 0 ? "1.2.another" : lastReal;
+                    String lossId = random.nextInt(5) == 0 ? "1.2.another" : lastReal;
                     long floor = base - 1000 + random.nextInt(2000);
                     Admission admission = Admission.values()[random.nextInt(10) < 5 ? random.nextInt(4) : 2];
                     Roster roster = new Roster(generation, addresses);
-                    boolean its = get(real.join(mark, TERMS, floor, admission, roster));
-                    said = "join " + mark;
-                    assertThat(model.join(marks.getOrDefault(mark, mark), TERMS, floor, admission, roster))
-                            .as(said)
+                    boolean its = get(real.join(lossId, TERMS, floor, admission, roster));
+                    description = "join " + lossId;
+                    assertThat(model.join(lossIds.getOrDefault(lossId, lossId), TERMS, floor, admission, roster))
+                            .as(description)
                             .isEqualTo(its);
-                    answers.merge("joined " + its, 1, Integer::sum);
+                    outcomes.merge("joined " + its, 1, Integer::sum);
                 }
                 case 13 -> {
                     Optional<Look> its = get(real.look(name));
                     Optional<Look> ours = model.look(name);
-                    said = "look: " + its + ", the model " + ours;
-                    assertThat(ours.map(Look::owner)).as(said).isEqualTo(its.map(Look::owner));
-                    assertThat(ours.map(Look::token)).as(said).isEqualTo(its.map(Look::token));
-                    its.ifPresent(look -> near(ours.get().restMillis(), look.restMillis(), said));
+                    description = "look: " + its + ", the model " + ours;
+                    assertThat(ours.map(Look::owner)).as(description).isEqualTo(its.map(Look::owner));
+                    assertThat(ours.map(Look::token)).as(description).isEqualTo(its.map(Look::token));
+                    its.ifPresent(look -> near(ours.get().restMillis(), look.restMillis(), description));
                 }
                 case 15 -> {
                     Roster roster = new Roster(generation, addresses);
-                    Memory read = get(real.memory(addresses));
-                    Memory ours = model.memory(call, addresses);
+                    ServerState read = get(real.state(addresses));
+                    ServerState ours = model.state(call, addresses);
                     long stale = random.nextInt(4) == 0 ? 1 : 0;
                     boolean its = get(real.enrol(read.readyAtMicros() - stale, roster));
                     assertThat(model.enrol(ours.readyAtMicros() - stale, roster))
                             .as("enrol " + roster)
                             .isEqualTo(its);
-                    answers.merge("enrolled " + its, 1, Integer::sum);
+                    outcomes.merge("enrolled " + its, 1, Integer::sum);
                 }
                 case 14 -> {
                     // Delete a key, as if it had expired.
@@ -238,11 +242,11 @@ class ModelTest {
                 }
             }
         }
-        System.out.println("answers compared: " + answers + ", restarts with data: " + restarts);
+        System.out.println("answers compared: " + outcomes + ", restarts with data: " + restarts);
         for (Answer each : Answer.values()) {
-            assertThat(answers).as("every kind of answer was seen").containsKey(each.name());
+            assertThat(outcomes).as("every kind of answer was seen").containsKey(each.name());
         }
-        assertThat(answers)
+        assertThat(outcomes)
                 .containsKeys("renewed true", "renewed false", "released true", "joined true", "joined false")
                 .containsKeys("confirmed true", "regained true", "regained false", "enrolled true", "enrolled false");
         assertThat(restarts).isPositive();
@@ -252,16 +256,16 @@ class ModelTest {
         return future.get(60, TimeUnit.SECONDS);
     }
 
-    private static void near(long ours, long its, String said) {
-        assertThat(Math.abs(ours - its)).as(said).isLessThan(TOLERANCE_MILLIS);
+    private static void near(long ours, long its, String description) {
+        assertThat(Math.abs(ours - its)).as(description).isLessThan(TOLERANCE_MILLIS);
     }
 
     /** Asserts that the model reports a loss whenever the server does, and the same loss id for the same loss. */
-    private static void sameMark(Map<String, String> marks, String its, String ours, String said) {
-        assertThat(ours == null).as(said).isEqualTo(its == null);
+    private static void assertSameLossId(Map<String, String> lossIds, String its, String ours, String description) {
+        assertThat(ours == null).as(description).isEqualTo(its == null);
         if (its != null) {
-            String known = marks.putIfAbsent(its, ours);
-            assertThat(ours).as(said).isEqualTo(known == null ? ours : known);
+            String known = lossIds.putIfAbsent(its, ours);
+            assertThat(ours).as(description).isEqualTo(known == null ? ours : known);
         }
     }
 }

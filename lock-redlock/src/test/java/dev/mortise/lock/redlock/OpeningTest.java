@@ -88,12 +88,12 @@ class OpeningTest {
      * timeout.
      */
     @Test
-    void connectionsThatAreTakenAndResetAreNoAnswer() throws Exception {
-        try (ServerSocket door = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+    void resetConnectionFailsTheRequestAtOnce() throws Exception {
+        try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
                 Connections connector = new Connections()) {
             Thread server = new Thread(() -> {
-                while (!door.isClosed()) {
-                    try (Socket client = door.accept()) {
+                while (!listener.isClosed()) {
+                    try (Socket client = listener.accept()) {
                         client.setSoLinger(true, 0);
                         client.getInputStream().read();
                     } catch (IOException e) {
@@ -104,10 +104,10 @@ class OpeningTest {
             server.start();
             RedisNode node = new RedisNode(
                     connector.connection(
-                            "127.0.0.1", door.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(10)),
+                            "127.0.0.1", listener.getLocalPort(), null, null, null, 0, TimeUnit.MINUTES.toNanos(10)),
                     new RedisNode.Twins());
-            assertThatThrownBy(() -> node.memory("").get(60, TimeUnit.SECONDS))
-                    .hasCauseInstanceOf(Node.Silence.class)
+            assertThatThrownBy(() -> node.state("").get(60, TimeUnit.SECONDS))
+                    .hasCauseInstanceOf(Node.RequestFailure.class)
                     .hasMessageContaining("the connection broke");
         }
     }
@@ -138,9 +138,9 @@ class OpeningTest {
             int port = three.servers.get(0).port();
             three.servers.get(0).kill();
             // A relay at the first server's port forwards to the second server.
-            try (java.net.ServerSocket door =
+            try (java.net.ServerSocket listener =
                     new java.net.ServerSocket(port, 50, java.net.InetAddress.getLoopbackAddress())) {
-                relay(door, three.servers.get(1).port());
+                relay(listener, three.servers.get(1).port());
                 three.servers.get(2).signal("STOP");
                 three.proxies.get(0).cut();
                 LockStoreException e = await().atMost(Duration.ofSeconds(30))
@@ -157,16 +157,16 @@ class OpeningTest {
         }
     }
 
-    private static void relay(java.net.ServerSocket door, int port) {
+    private static void relay(java.net.ServerSocket listener, int port) {
         Thread thread = new Thread(() -> {
             try {
                 while (true) {
-                    java.net.Socket in = door.accept();
+                    java.net.Socket in = listener.accept();
                     java.net.Socket out = new java.net.Socket(java.net.InetAddress.getLoopbackAddress(), port);
-                    for (java.net.Socket[] way : new java.net.Socket[][] {{in, out}, {out, in}}) {
+                    for (java.net.Socket[] direction : new java.net.Socket[][] {{in, out}, {out, in}}) {
                         Thread copy = new Thread(() -> {
                             try {
-                                way[0].getInputStream().transferTo(way[1].getOutputStream());
+                                direction[0].getInputStream().transferTo(direction[1].getOutputStream());
                             } catch (java.io.IOException e) {
                                 // One side has closed the connection.
                             }
@@ -380,7 +380,7 @@ class OpeningTest {
 
     /** Tests the operator's API, whose result lines the CLI prints. */
     @Test
-    void operator() {
+    void initialiseReportsEachServer() {
         try (Deployment three = new Deployment(3)) {
             assertThat(RedlockLocks.initialise(three.text(), Map.of()))
                     .hasSize(3)
@@ -402,7 +402,7 @@ class OpeningTest {
     }
 
     @Test
-    void closedClientSaysSo() {
+    void closedClientIsReported() {
         try (Deployment three = new Deployment(3)) {
             three.initialise();
             LockBackend a = three.client();

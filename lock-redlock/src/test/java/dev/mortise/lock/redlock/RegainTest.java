@@ -74,7 +74,7 @@ class RegainTest {
     }
 
     @Test
-    void lostResponseIsMadeUpAtTheNextRenewal() throws Exception {
+    void lostRegainIsRetriedAfterTheNextRenewal() throws Exception {
         Hold hold = everywhere();
         three.servers.get(0).ask("DEL", Deployment.lockKey("x"));
         var lost = three.proxies.get(0).loseReplyTo(request -> request.contains(Script.REGAIN.sha()));

@@ -112,7 +112,7 @@ class RestartTest {
             }
         });
         opening.start();
-        await().until(() -> Deployment.hasLossMark(three.servers.get(1)));
+        await().until(() -> Deployment.hasLossId(three.servers.get(1)));
         opening.interrupt();
         assertThat(failure.get(30, TimeUnit.SECONDS)).hasMessageContaining("interrupted");
         runOnce();

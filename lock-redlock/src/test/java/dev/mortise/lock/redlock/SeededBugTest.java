@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 class SeededBugTest {
     /** The client counts a server's vote for an attempt's earlier token as a vote for the next token too. */
     @Test
-    void aGrantThatCountsDifferentTokens() throws Exception {
+    void kitFindsAGrantThatCountsDifferentTokens() throws Exception {
         Seeds.assertFound(
                 () -> LockTck.broken(new FiveServers(SeededBugTest::countingTogether), "1.1", "5.1", "5.2", "5.3")
                         .keySet());

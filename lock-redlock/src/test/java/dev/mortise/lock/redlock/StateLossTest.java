@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests servers that lose their state, or restart with old data, while locks are held. */
 @RealTime
-class MemoryTest {
+class StateLossTest {
     private static final Duration LONGEST = Duration.ofSeconds(4);
     private static final Duration LEASE = Duration.ofSeconds(4);
     private static final Duration SOON = Duration.ofSeconds(30);
@@ -42,7 +42,7 @@ class MemoryTest {
         }
     }
 
-    private static boolean remembers(RedisServer server) {
+    private static boolean hasState(RedisServer server) {
         return server.ask("HGET", "mortise:redlock", "run") != null;
     }
 
@@ -55,16 +55,16 @@ class MemoryTest {
     }
 
     /** Keeps renewing the lease until the condition is true. */
-    private void holdUntil(LockBackend client, Hold hold, java.util.function.BooleanSupplier so) {
+    private void holdUntil(LockBackend client, Hold hold, java.util.function.BooleanSupplier condition) {
         await().atMost(SOON).pollInterval(Duration.ofMillis(300)).until(() -> {
             assertThat(renewed(client, hold)).as("still held").isTrue();
-            return so.getAsBoolean();
+            return condition.getAsBoolean();
         });
     }
 
     /** A server that had the lock restarts empty. It is readmitted, and the lock never has two holders. */
     @Test
-    void oneComesBackEmpty() throws InterruptedException {
+    void serverThatRestartsEmptyIsReadmitted() throws InterruptedException {
         five();
         LockBackend a = five.client();
         LockBackend b = five.client();
@@ -87,7 +87,7 @@ class MemoryTest {
             assertThat(holds.take(b, "x", LEASE).isPresent() && System.nanoTime() - hold.until < 0)
                     .as("two holders")
                     .isFalse();
-            return remembers(lost) && System.nanoTime() - hold.until >= 0;
+            return hasState(lost) && System.nanoTime() - hold.until >= 0;
         });
         await().atMost(SOON)
                 .ignoreExceptions()
@@ -100,7 +100,7 @@ class MemoryTest {
 
     /** The holder renews at the other servers while one is readmitted. That server then votes for the next grant. */
     @Test
-    void holderLivesThroughIt() throws InterruptedException {
+    void leaseSurvivesTheLossOfOneServersState() throws InterruptedException {
         five();
         LockBackend a = five.client();
         LockBackend b = five.client();
@@ -114,7 +114,7 @@ class MemoryTest {
             } catch (InterruptedException e) {
                 throw new AssertionError(e);
             }
-            return remembers(lost);
+            return hasState(lost);
         });
         assertThat(holds.release(a, hold)).isTrue();
         // With two other servers paused, a grant needs the readmitted server's vote.
@@ -133,7 +133,7 @@ class MemoryTest {
 
     /** A server that restarts from an old snapshot has outdated fences and an outdated holder, which must not count. */
     @Test
-    void oneComesBackWithOldData() throws InterruptedException {
+    void oldDataOfARestartedServerDoesNotCount() throws InterruptedException {
         five();
         LockBackend a = five.client();
         LockBackend b = five.client();
@@ -171,7 +171,7 @@ class MemoryTest {
      * token.
      */
     @Test
-    void allAreFlushed() throws InterruptedException {
+    void lossOfAllStateDelaysTheNextGrant() throws InterruptedException {
         five();
         LockBackend a = five.client();
         LockBackend b = five.client();
@@ -204,7 +204,7 @@ class MemoryTest {
 
     /** A running client restores the deployment, but not before the holder's deadline. */
     @Test
-    void moreThanAMinorityIsLost() throws InterruptedException {
+    void runningClientRestoresALostMajority() throws InterruptedException {
         five();
         LockBackend a = five.client();
         Hold hold = holds.sure(a, "x", LEASE);
@@ -217,7 +217,7 @@ class MemoryTest {
 
     /** A new deployment starts to grant one longest lease after it was first seen, however many clients connect. */
     @Test
-    void newDeployment() throws Exception {
+    void newDeploymentWaitsForTheLongestLease() throws Exception {
         five = new Deployment(5).option("attempt", "2s").option("longest-lease", "4s");
         long start = System.nanoTime();
         List<CompletableFuture<LockBackend>> opening = new ArrayList<>();
@@ -269,7 +269,7 @@ class MemoryTest {
 
     /** A fence expires after a day. An earlier value of the largest token of all names then replaces it. */
     @Test
-    void fenceIsGone() throws InterruptedException {
+    void tokensGrowAfterTheFenceExpires() throws InterruptedException {
         five();
         LockBackend a = five.client();
         LockBackend slow = five.client();
@@ -291,7 +291,7 @@ class MemoryTest {
 
     /** A server whose clock was set back votes again within one longest lease. */
     @Test
-    void readyFarAheadIsCut() throws InterruptedException {
+    void votingDelayIsCutToTheLongestLease() throws InterruptedException {
         five();
         for (RedisServer server : five.servers) {
             server.ask("HSET", "mortise:redlock", "ready", "9000000000000000");

@@ -87,9 +87,9 @@ public final class Acquisition {
     private @Nullable Runnable afterwards;
 
     private final @Nullable Vote[] votes;
-    private final @Nullable String[] silent;
+    private final @Nullable String[] failures;
     private final boolean[] accepted;
-    private final int[] unanswered;
+    private final int[] outstanding;
     private boolean done;
     private Runnable disarm = () -> {};
 
@@ -102,9 +102,9 @@ public final class Acquisition {
         regain = parts.regain();
         withdrawn = leftovers.withdrawnUpTo(owner);
         votes = new Vote[quorum.size()];
-        silent = new String[quorum.size()];
+        failures = new String[quorum.size()];
         accepted = new boolean[quorum.size()];
-        unanswered = new int[quorum.size()];
+        outstanding = new int[quorum.size()];
         this.name = name;
         this.owner = owner;
         this.leaseMillis = leaseMillis;
@@ -135,7 +135,7 @@ public final class Acquisition {
             token = choice.token();
             for (int i = 0; i < quorum.size(); i++) {
                 votes[i] = null;
-                silent[i] = null;
+                failures[i] = null;
             }
         }
         if (choice.token() <= 0 || choice.token() >= TokenSource.TOKENS_END) {
@@ -169,9 +169,9 @@ public final class Acquisition {
                 if (round != number || (done && granted == null)) {
                     break;
                 }
-                unanswered[node]++;
+                outstanding[node]++;
             }
-            quorum.then(quorum.node(node).propose(next), (vote, failure) -> answered(number, node, vote, failure));
+            quorum.then(quorum.node(node).propose(next), (vote, failure) -> onResponse(number, node, vote, failure));
         }
         Runnable what = null;
         synchronized (this) {
@@ -184,7 +184,7 @@ public final class Acquisition {
         run(what);
     }
 
-    private void answered(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
+    private void onResponse(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
         if (vote != null) {
             health.learn(node, vote);
             if (vote.answer() == Answer.HELD && leftovers.isReleased(Tally.holder(vote))) {
@@ -198,7 +198,7 @@ public final class Acquisition {
             boolean yes = vote != null && (vote.answer() == Answer.OK || vote.answer() == Answer.MINE);
             accepted[node] |= yes;
             if (vote != null || !Failures.mayHaveTakenEffect(failure)) {
-                unanswered[node]--;
+                outstanding[node]--;
             }
             if (granted != null
                     && round == number
@@ -206,11 +206,11 @@ public final class Acquisition {
                     && vote.answer().lacksKey()) {
                 regain.missing(node, granted, sent);
             }
-            if (done || round != number || votes[node] != null || silent[node] != null) {
+            if (done || round != number || votes[node] != null || failures[node] != null) {
                 return;
             }
             votes[node] = vote;
-            silent[node] = vote == null ? Failures.why(failure) : null;
+            failures[node] = vote == null ? Failures.why(failure) : null;
             what = decide();
         }
         run(what);
@@ -223,8 +223,8 @@ public final class Acquisition {
                 return;
             }
             for (int i = 0; i < quorum.size(); i++) {
-                if (votes[i] == null && silent[i] == null) {
-                    silent[i] = quorum.noAnswer();
+                if (votes[i] == null && failures[i] == null) {
+                    failures[i] = quorum.noAnswer();
                     leftovers.proposalFailed(owner);
                 }
             }
@@ -252,7 +252,7 @@ public final class Acquisition {
         int majority = quorum.majority();
         int left = 0;
         for (int i = 0; i < quorum.size(); i++) {
-            left += votes[i] == null && silent[i] == null ? 1 : 0;
+            left += votes[i] == null && failures[i] == null ? 1 : 0;
         }
         Map.Entry<Long, Integer> mine = tally.mine();
         if (mine != null) {
@@ -337,7 +337,7 @@ public final class Acquisition {
         leftovers.withdraw(owner, upTo);
         long pause = split.nextPause(quorum.now() - roundBegan);
         List<Integer> nodes = IntStream.range(0, quorum.size())
-                .filter(node -> accepted[node] || unanswered[node] > 0)
+                .filter(node -> accepted[node] || outstanding[node] > 0)
                 .boxed()
                 .toList();
         return () -> {
@@ -370,21 +370,21 @@ public final class Acquisition {
 
     private Runnable refuse(Tally tally) {
         Outcome held = new Outcome.Held(tally.rest(quorum.majority()));
-        return giveBack(() -> outcome.complete(held));
+        return releaseKeys(() -> outcome.complete(held));
     }
 
     private Runnable fail(String why, String advice) {
-        StringJoiner answers = new StringJoiner("; ", why + " (", ")");
+        StringJoiner responses = new StringJoiner("; ", why + " (", ")");
         boolean may = false;
         int refusing = 0;
         synchronized (this) {
             Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
             for (int i = 0; i < quorum.size(); i++) {
-                answers.add(quorum.node(i).name() + ": " + described(votes[i], silent[i])
+                responses.add(quorum.node(i).name() + ": " + described(votes[i], failures[i])
                         + (tally.isStray(votes[i]) ? ", but is not a member" : ""));
-                may |= accepted[i] || unanswered[i] > 0;
+                may |= accepted[i] || outstanding[i] > 0;
                 Vote vote = votes[i];
-                if (vote == null ? Failures.isPermanent(silent[i]) : vote.answer() == Answer.OTHER_TERMS) {
+                if (vote == null ? Failures.isPermanent(failures[i]) : vote.answer() == Answer.OTHER_TERMS) {
                     refusing++;
                 }
             }
@@ -393,7 +393,7 @@ public final class Acquisition {
             leftovers.proposalFailed(owner);
         }
         StoreFailure failure =
-                new StoreFailure(Failures.kind(refusing, quorum.size()), answers.toString(), advice, may, null);
+                new StoreFailure(Failures.kind(refusing, quorum.size()), responses.toString(), advice, may, null);
         return end(() -> outcome.completeExceptionally(failure));
     }
 
@@ -408,14 +408,14 @@ public final class Acquisition {
     /**
      * Ends the attempt, and releases at every server that has or may get the key. Waits for those that accepted it.
      */
-    private Runnable giveBack(Runnable then) {
+    private Runnable releaseKeys(Runnable then) {
         boolean[] release = new boolean[quorum.size()];
         boolean[] await = new boolean[quorum.size()];
         synchronized (this) {
             done = true;
             disarm.run();
             for (int i = 0; i < quorum.size(); i++) {
-                release[i] = accepted[i] || unanswered[i] > 0;
+                release[i] = accepted[i] || outstanding[i] > 0;
                 await[i] = accepted[i];
             }
         }
@@ -454,7 +454,7 @@ public final class Acquisition {
             if (done) {
                 return;
             }
-            what = giveBack(() -> outcome.completeExceptionally(new CancellationException("abandoned")));
+            what = releaseKeys(() -> outcome.completeExceptionally(new CancellationException("abandoned")));
         }
         run(what);
     }

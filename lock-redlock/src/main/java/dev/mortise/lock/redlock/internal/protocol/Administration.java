@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -44,7 +44,7 @@ final class Administration {
     }
 
     private CompletableFuture<List<String>> replace(Survey survey) {
-        if (survey.answers() < quorum.size()) {
+        if (survey.responses() < quorum.size()) {
             return refuse(survey, "all servers of the new list must respond", "start them, and try again");
         }
         CompletableFuture<?> recorded;
@@ -60,9 +60,9 @@ final class Administration {
         } else {
             recorded = survey.lost() == 0 ? membership.reconcile(survey) : membership.beginGeneration(survey);
         }
-        List<Integer> empty = survey.nodes(Memory::lost);
+        List<Integer> empty = survey.nodes(ServerState::lost);
         return recorded.thenCompose(x -> CompletableFuture.allOf(empty.stream()
-                        .map(node -> recovery.sighted(node, survey.mark(node)))
+                        .map(node -> recovery.sighted(node, survey.lossId(node)))
                         .toArray(CompletableFuture<?>[]::new)))
                 .thenCompose(x -> quorum.survey())
                 .thenCompose(after -> after.members() == quorum.size()

@@ -4,7 +4,7 @@ import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -81,7 +81,7 @@ final class Bootstrap {
             tokens.see(survey.high());
         }
         for (int i = 0; i < quorum.size(); i++) {
-            health.looked(i, survey.memory(i));
+            health.onState(i, survey.state(i));
         }
         if (isUsable(survey)) {
             return CompletableFuture.completedFuture(null);
@@ -111,8 +111,8 @@ final class Bootstrap {
         return quorum.later(Math.min(RECHECK, due - quorum.now())).thenCompose(x -> {
             boolean waited = quorum.now() - due >= 0;
             return read().thenCompose(survey -> {
-                boolean complete = survey.answers() == quorum.size();
-                boolean unchanged = survey.hasSameMarks(first) && survey.isRestorable();
+                boolean complete = survey.responses() == quorum.size();
+                boolean unchanged = survey.hasSameLossIds(first) && survey.isRestorable();
                 if (quorum.isClosed() || isUsable(survey) || (!unchanged && (complete || waited))) {
                     return CompletableFuture.completedFuture(false);
                 }
@@ -132,19 +132,19 @@ final class Bootstrap {
     CompletableFuture<List<String>> admit(Survey survey, Admission admission, long generation) {
         long floor = survey.floorByClock();
         return quorum.agreeing(
-                survey.nodes(Memory::lost),
+                survey.nodes(ServerState::lost),
                 node -> quorum.node(node)
-                        .join(survey.mark(node), quorum.terms(), floor, admission, membership.roster(generation)));
+                        .join(survey.lossId(node), quorum.terms(), floor, admission, membership.roster(generation)));
     }
 
     /** Adopts the stored terms and continues, or fails if there is no majority or the terms conflict. */
     <T> CompletableFuture<T> withTerms(Survey survey, Function<Survey, CompletableFuture<T>> next) {
         Terms stored = survey.terms();
         StoreFailure failure = null;
-        if (survey.answers() < quorum.majority()) {
+        if (survey.responses() < quorum.majority()) {
             failure = survey.failure(
                     StoreFailure.Kind.UNAVAILABLE,
-                    survey.answers() + " of " + quorum.size() + " servers answered, no majority",
+                    survey.responses() + " of " + quorum.size() + " servers answered, no majority",
                     "check that the servers run and can be reached");
         } else if (stored == null && survey.members() > 0) {
             failure = survey.failure(

@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
 import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.concurrent.CompletionException;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -35,7 +35,7 @@ public final class Failures {
     }
 
     static boolean mayHaveTakenEffect(@Nullable Throwable failure) {
-        return !(failure != null && cause(failure) instanceof Silence silence) || silence.mayHaveTakenEffect();
+        return !(failure != null && cause(failure) instanceof RequestFailure silence) || silence.mayHaveTakenEffect();
     }
 
     public static String why(@Nullable Throwable failure) {

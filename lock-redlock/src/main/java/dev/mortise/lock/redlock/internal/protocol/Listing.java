@@ -48,8 +48,8 @@ public final class Listing {
         Map<Integer, Page> pages = new HashMap<>();
         quorum.gather(unfinished.clone(), this::scan, new Quorum.Counting<Page>() {
             @Override
-            public void on(int node, Page answer) {
-                pages.put(node, answer);
+            public void on(int node, Page response) {
+                pages.put(node, response);
             }
 
             @Override
@@ -58,9 +58,9 @@ public final class Listing {
             }
 
             @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
-                if (silence != null) {
-                    more.completeExceptionally(explain(silence));
+            public void end(int responses, @Nullable StoreFailure noMajority) {
+                if (noMajority != null) {
+                    more.completeExceptionally(explain(noMajority));
                 } else {
                     more.complete(add(pages));
                 }
@@ -75,7 +75,7 @@ public final class Listing {
 
     private CompletableFuture<Page> scan(int node) {
         return dropped.contains(node)
-                ? CompletableFuture.failedFuture(new Node.Silence("missed an earlier page", false, null))
+                ? CompletableFuture.failedFuture(new Node.RequestFailure("missed an earlier page", false, null))
                 : quorum.node(node).scan(prefix, cursors[node]);
     }
 

@@ -72,8 +72,8 @@ public final class Marks {
         Map<Integer, Marked> responses = new HashMap<>();
         quorum.gather(null, node -> quorum.node(node).advance(name, owner, from, to), new Quorum.Counting<Marked>() {
             @Override
-            public void on(int node, Marked answer) {
-                responses.put(node, answer);
+            public void on(int node, Marked response) {
+                responses.put(node, response);
             }
 
             @Override
@@ -82,9 +82,9 @@ public final class Marks {
             }
 
             @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
-                if (silence != null) {
-                    result.completeExceptionally(silence);
+            public void end(int count, @Nullable StoreFailure noMajority) {
+                if (noMajority != null) {
+                    result.completeExceptionally(noMajority);
                 } else {
                     result.complete(responses);
                 }

@@ -35,23 +35,23 @@ final class Membership {
         if (generation == 0) {
             // No membership is recorded yet. Record this list if a read quorum of it has this deployment's data.
             int restarted =
-                    survey.nodes(memory -> memory.lost() && memory.high() > 0).size();
+                    survey.nodes(state -> state.lost() && state.high() > 0).size();
             return survey.members() + restarted >= quorum.readers()
                     ? beginGeneration(survey).thenApply(moved -> !moved.isEmpty())
                     : CompletableFuture.completedFuture(false);
         }
         if (!survey.isListed() && survey.members() < quorum.size()) {
-            if (survey.answers() > survey.members() && warned.compareAndSet(false, true)) {
+            if (survey.responses() > survey.members() && warned.compareAndSet(false, true)) {
                 quorum.log(notListed(survey).describe());
             }
             return CompletableFuture.completedFuture(false);
         }
         // A client of layout 1 readmits a member without a generation, which reads as 0.
-        List<Integer> behind = survey.nodes(memory -> !memory.lost()
-                && Objects.equals(memory.terms(), survey.terms())
-                && (memory.generation() < generation
-                        ? memory.generation() == 0 || survey.missedChange(memory)
-                        : memory.generation() == generation && !memory.listed()));
+        List<Integer> behind = survey.nodes(state -> !state.lost()
+                && Objects.equals(state.terms(), survey.terms())
+                && (state.generation() < generation
+                        ? state.generation() == 0 || survey.missedChange(state)
+                        : state.generation() == generation && !state.listed()));
         if (behind.isEmpty() && survey.strays() > 0 && warned.compareAndSet(false, true)) {
             quorum.log(survey.failure(
                             StoreFailure.Kind.OTHER,
@@ -64,8 +64,8 @@ final class Membership {
     }
 
     /**
-     * Makes this client's list the only recorded one. Once a read quorum has moved, no majority of an earlier generation
-     * can form, so a server that is missing from the list has no vote.
+     * Makes this client's list the only recorded one. Once a read quorum has moved, no majority of an earlier
+     * generation can form, so a server that is missing from the list has no vote.
      */
     CompletableFuture<List<String>> beginGeneration(Survey survey) {
         return enrol(survey, survey.nodes(survey::isMember), survey.nextGeneration());
@@ -75,7 +75,7 @@ final class Membership {
         return quorum.agreeing(
                 nodes,
                 node -> quorum.node(node)
-                        .enrol(Objects.requireNonNull(survey.memory(node)).readyAtMicros(), roster(generation)));
+                        .enrol(Objects.requireNonNull(survey.state(node)).readyAtMicros(), roster(generation)));
     }
 
     static StoreFailure notListed(Survey survey) {

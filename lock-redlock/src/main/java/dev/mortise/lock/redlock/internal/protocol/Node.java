@@ -8,8 +8,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * One server, as the {@link Protocol} sees it. Each method returns at once, and its future completes on any thread. A
- * request without a response fails with {@link Silence} or never completes, so the protocol has its own timeout for
- * each round.
+ * request without a response fails with {@link RequestFailure} or never completes, so the protocol has its own timeout
+ * for each round.
  *
  * <p>Each method names the Lua script that defines its effect.
  */
@@ -46,7 +46,7 @@ public interface Node {
     CompletableFuture<Boolean> release(String name, String owner, long upTo);
 
     /** Reads the server's state, and whether it has recorded this address list: {@code memory.lua}. */
-    CompletableFuture<Memory> memory(String addresses);
+    CompletableFuture<ServerState> state(String addresses);
 
     /**
      * Gives new state to a server that has lost its own, if the loss id still matches: {@code join.lua}.
@@ -54,12 +54,12 @@ public interface Node {
      * @param floor the server accepts only larger tokens from now on
      * @return false if the loss id has changed, or the server has a later generation
      */
-    CompletableFuture<Boolean> join(String mark, Terms terms, long floor, Admission admission, Roster roster);
+    CompletableFuture<Boolean> join(String lossId, Terms terms, long floor, Admission admission, Roster roster);
 
     /**
      * Moves a server with valid state to the roster's generation, and records its addresses: {@code enrol.lua}.
      *
-     * @param readyAtMicros from the {@link Memory} that the decision rests on
+     * @param readyAtMicros from the {@link ServerState} that the decision rests on
      * @return false if the server has lost that state or is of a later generation
      */
     CompletableFuture<Boolean> enrol(long readyAtMicros, Roster roster);
@@ -180,17 +180,17 @@ public interface Node {
     /**
      * A server's response to {@link #renew} or {@link #regain}.
      *
-     * @param mark the loss id if the server has lost its state; otherwise null
+     * @param lossId identifies the loss if the server has lost its state; otherwise null
      * @param live for each claim, in order, whether the server has its key; empty if the server has lost its state
      * @param fence after {@link #regain}, the largest fence of the claims' names; otherwise 0
      */
-    record Renewed(@Nullable String mark, List<Boolean> live, long generation, long fence) {}
+    record Renewed(@Nullable String lossId, List<Boolean> live, long generation, long fence) {}
 
     /**
      * A server's state, or what remains of it after a loss.
      *
-     * @param mark the loss id if the server has lost its state; otherwise null
-     * @param markAtMicros when the loss was first seen, by the server's clock; 0 if the state is valid
+     * @param lossId identifies the loss if the server has lost its state; otherwise null
+     * @param lostAtMicros when the loss was first seen, by the server's clock; 0 if the state is valid
      * @param nowMicros the server's clock
      * @param high the largest token that the server knows; after a loss, the largest in the data that it restarted
      *     with, or 0
@@ -202,9 +202,9 @@ public interface Node {
      * @param movedFrom the generation from which the server moved to this one with its state; this generation if an
      *     operator initialised it; otherwise -1
      */
-    record Memory(
-            @Nullable String mark,
-            long markAtMicros,
+    record ServerState(
+            @Nullable String lossId,
+            long lostAtMicros,
             long nowMicros,
             long high,
             long readyAtMicros,
@@ -214,7 +214,7 @@ public interface Node {
             boolean changed,
             long movedFrom) {
         boolean lost() {
-            return mark != null;
+            return lossId != null;
         }
     }
 
@@ -228,7 +228,7 @@ public interface Node {
     record Page(String cursor, Map<String, Look> locks) {}
 
     /** A request got no usable response. */
-    final class Silence extends Exception {
+    final class RequestFailure extends Exception {
         private static final long serialVersionUID = 1;
 
         private final boolean mayHaveTakenEffect;
@@ -238,7 +238,7 @@ public interface Node {
          *
          * @param mayHaveTakenEffect false only if the server has certainly not run the request, and never will
          */
-        public Silence(String why, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        public RequestFailure(String why, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
             super(why, cause, false, false);
             this.mayHaveTakenEffect = mayHaveTakenEffect;
         }

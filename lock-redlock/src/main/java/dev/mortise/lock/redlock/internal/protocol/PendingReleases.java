@@ -53,11 +53,11 @@ final class PendingReleases {
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner, Runnable onRemoved) {
         CompletableFuture<Boolean> released = quorum.node(node).release(name, owner, Long.MAX_VALUE);
         leftovers.released(owner);
-        quorum.then(released, (answer, failure) -> {
-            if (answer == null) {
+        quorum.then(released, (response, failure) -> {
+            if (response == null) {
                 leftovers.releaseFailed(owner);
                 enqueue(node, name, owner, onRemoved);
-            } else if (answer) {
+            } else if (response) {
                 onRemoved.run();
             }
         });
@@ -102,12 +102,12 @@ final class PendingReleases {
         Pending pending = first;
         AtomicBoolean once = new AtomicBoolean();
         Runnable late = quorum.after(2 * quorum.nodeTimeout(), () -> onRetried(node, pending, false, once));
-        quorum.then(quorum.node(node).release(pending.name(), pending.owner(), Long.MAX_VALUE), (answer, failure) -> {
+        quorum.then(quorum.node(node).release(pending.name(), pending.owner(), Long.MAX_VALUE), (response, failure) -> {
             late.run();
-            if (Boolean.TRUE.equals(answer)) {
+            if (Boolean.TRUE.equals(response)) {
                 pending.onRemoved().run();
             }
-            onRetried(node, pending, answer != null, once);
+            onRetried(node, pending, response != null, once);
         });
     }
 

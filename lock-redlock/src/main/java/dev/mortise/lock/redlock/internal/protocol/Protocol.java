@@ -85,7 +85,7 @@ public final class Protocol {
             }
             CompletableFuture<Boolean> checked = quorum.survey().thenCompose(survey -> {
                 for (int i = 0; i < quorum.size(); i++) {
-                    health.looked(i, survey.memory(i));
+                    health.onState(i, survey.state(i));
                 }
                 return membership.reconcile(survey);
             });
@@ -98,7 +98,7 @@ public final class Protocol {
         return recovery.tried();
     }
 
-    public CompletableFuture<List<String>> repair() {
+    public CompletableFuture<List<String>> initialise() {
         return administration.initialise();
     }
 
@@ -157,8 +157,8 @@ public final class Protocol {
         List<Look> looks = new ArrayList<>();
         quorum.gather(null, node -> quorum.node(node).look(name), new Quorum.Counting<Optional<Look>>() {
             @Override
-            public void on(int node, Optional<Look> answer) {
-                answer.ifPresent(looks::add);
+            public void on(int node, Optional<Look> response) {
+                response.ifPresent(looks::add);
             }
 
             @Override
@@ -179,9 +179,9 @@ public final class Protocol {
             }
 
             @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
-                if (silence != null) {
-                    result.completeExceptionally(silence);
+            public void end(int responses, @Nullable StoreFailure noMajority) {
+                if (noMajority != null) {
+                    result.completeExceptionally(noMajority);
                 } else {
                     result.complete(found());
                 }

@@ -136,50 +136,50 @@ public final class Quorum {
     }
 
     interface Counting<A> {
-        void on(int node, A answer);
+        void on(int node, A response);
 
         boolean decided();
 
         /** Called once, when the round ends. The failure is null unless fewer than a majority responded. */
-        void end(int answers, @Nullable StoreFailure silence);
+        void end(int responses, @Nullable StoreFailure noMajority);
     }
 
     /**
      * Sends a request to the servers, and counts responses until they decide the result, all have arrived, or the node
      * timeout passes.
      *
-     * @param those 0 for each server to skip and count as having responded; null to skip none
+     * @param selected 0 for each server to skip and count as having responded; null to skip none
      */
-    <A> void gather(int @Nullable [] those, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
+    <A> void gather(int @Nullable [] selected, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
         Object guard = new Object();
         boolean[] done = new boolean[n];
-        @Nullable String[] silent = new String[n];
-        int known = those == null
+        @Nullable String[] failures = new String[n];
+        int known = selected == null
                 ? 0
-                : (int) Arrays.stream(those).filter(each -> each == 0).count();
+                : (int) Arrays.stream(selected).filter(each -> each == 0).count();
         int[] count = {known, known}; // The number of responses, and of completed requests.
         boolean[] over = new boolean[1];
         Runnable end = () -> {
             StoreFailure failure = null;
-            int answers;
+            int responses;
             synchronized (guard) {
                 if (over[0]) {
                     return;
                 }
                 over[0] = true;
-                answers = count[0];
-                if (answers < majority) {
+                responses = count[0];
+                if (responses < majority) {
                     StringJoiner names =
-                            new StringJoiner("; ", answers + " of " + n + " servers answered, no majority (", ")");
+                            new StringJoiner("; ", responses + " of " + n + " servers answered, no majority (", ")");
                     for (int i = 0; i < n; i++) {
-                        String why = silent[i];
-                        boolean answered = done[i] || (those != null && those[i] == 0);
+                        String why = failures[i];
+                        boolean responded = done[i] || (selected != null && selected[i] == 0);
                         names.add(
-                                nodes.get(i).name() + ": " + (why != null ? why : answered ? "answered" : noAnswer()));
+                                nodes.get(i).name() + ": " + (why != null ? why : responded ? "answered" : noAnswer()));
                     }
                     failure = new StoreFailure(
                             Failures.kind(
-                                    Arrays.stream(silent)
+                                    Arrays.stream(failures)
                                             .filter(Failures::isPermanent)
                                             .count(),
                                     n),
@@ -189,15 +189,15 @@ public final class Quorum {
                             null);
                 }
             }
-            counting.end(answers, failure);
+            counting.end(responses, failure);
         };
         Runnable timer = alarm.after(nodeTimeout, end);
         for (int i = 0; i < n; i++) {
-            if (those != null && those[i] == 0) {
+            if (selected != null && selected[i] == 0) {
                 continue;
             }
             int node = i;
-            then(call.apply(i), (answer, failure) -> {
+            then(call.apply(i), (response, failure) -> {
                 boolean ends;
                 synchronized (guard) {
                     if (over[0] || done[node]) {
@@ -205,11 +205,11 @@ public final class Quorum {
                     }
                     done[node] = true;
                     count[1]++;
-                    if (answer != null) {
+                    if (response != null) {
                         count[0]++;
-                        counting.on(node, answer);
+                        counting.on(node, response);
                     } else {
-                        silent[node] = Failures.why(failure);
+                        failures[node] = Failures.why(failure);
                     }
                     ends = count[1] == n || (count[0] >= majority && counting.decided());
                 }
@@ -245,9 +245,9 @@ public final class Quorum {
                 continue;
             }
             int node = i;
-            then(nodes.get(i).memory(addresses), (memory, failure) -> {
+            then(nodes.get(i).state(addresses), (state, failure) -> {
                 synchronized (readings) {
-                    readings.set(node, new Survey.Reading(nodes.get(node).name(), memory, Failures.why(failure)));
+                    readings.set(node, new Survey.Reading(nodes.get(node).name(), state, Failures.why(failure)));
                 }
                 boolean last = open.decrementAndGet() == 0;
                 if (last || enough.test(soFar.get())) {
@@ -264,11 +264,11 @@ public final class Quorum {
     }
 
     /** Sends a request to these servers, and returns the names of those that agree within the node timeout. */
-    CompletableFuture<List<String>> agreeing(List<Integer> those, IntFunction<CompletableFuture<Boolean>> call) {
+    CompletableFuture<List<String>> agreeing(List<Integer> selected, IntFunction<CompletableFuture<Boolean>> call) {
         CompletableFuture<List<String>> result = new CompletableFuture<>();
         List<String> agreed = new CopyOnWriteArrayList<>();
         List<CompletableFuture<?>> calls = new ArrayList<>();
-        for (int node : those) {
+        for (int node : selected) {
             calls.add(call.apply(node)
                     .thenApply(yes -> yes && agreed.add(nodes.get(node).name())));
         }

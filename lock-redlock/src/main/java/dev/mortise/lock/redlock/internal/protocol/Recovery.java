@@ -25,12 +25,12 @@ final class Recovery {
     /** A server's loss of state, as this client knows it. */
     private static final class Sighting {
         private final CompletableFuture<Boolean> firstTry = new CompletableFuture<>();
-        private final String mark;
+        private final String lossId;
         private boolean joining = true;
         private long tried;
 
-        Sighting(String mark) {
-            this.mark = mark;
+        Sighting(String lossId) {
+            this.lossId = lossId;
         }
     }
 
@@ -40,13 +40,13 @@ final class Recovery {
      *
      * @return completes after the first try
      */
-    CompletableFuture<?> sighted(int node, String mark) {
+    CompletableFuture<?> sighted(int node, String lossId) {
         Sighting sighting;
         boolean isNew;
         synchronized (this) {
             Sighting known = sightings[node];
-            isNew = known == null || !known.mark.equals(mark);
-            sighting = known == null || isNew ? new Sighting(mark) : known;
+            isNew = known == null || !known.lossId.equals(lossId);
+            sighting = known == null || isNew ? new Sighting(lossId) : known;
             if (!isNew && (sighting.joining || quorum.now() - sighting.tried < quorum.nodeTimeout())) {
                 return sighting.firstTry;
             }
@@ -82,7 +82,7 @@ final class Recovery {
         return quorum.survey(node, this::suffices, 0).thenCompose(survey -> {
             Terms terms = survey.terms();
             if (terms == null || !suffices(survey)) {
-                if (survey.members() < quorum.readers() && survey.answers() == quorum.size() - 1) {
+                if (survey.members() < quorum.readers() && survey.responses() == quorum.size() - 1) {
                     onTooFew.run();
                 }
                 return CompletableFuture.completedFuture(false);
@@ -91,7 +91,7 @@ final class Recovery {
             return quorum.agreeing(
                             List.of(node),
                             any -> quorum.node(node)
-                                    .join(sighting.mark, terms, survey.high(), survey.admission(), roster))
+                                    .join(sighting.lossId, terms, survey.high(), survey.admission(), roster))
                     .thenApply(joined -> {
                         joined.forEach(
                                 name -> quorum.log(name + " had no lock state; it votes within the longest lease of "

@@ -18,9 +18,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Gives a live claim back to the servers that lack it, so that it survives the next loss of a minority. Thread-safe.
  *
- * <p>Just writing the key could revive a claim that a later grant has replaced. The client therefore takes a new token as
- * a ballot. First a majority confirms the claim and raises its fence to the ballot, so no smaller token can be granted any
- * more. Then a server that lacks the claim takes it if the lock is free there and the ballot is above its fence.
+ * <p>Just writing the key could revive a claim that a later grant has replaced. The client therefore takes a new token
+ * as a ballot. First a majority confirms the claim and raises its fence to the ballot, so no smaller token can be
+ * granted any more. Then a server that lacks the claim takes it if the lock is free there and the ballot is above its
+ * fence.
  */
 public final class Regain {
     /** The delay before the first try, in nanoseconds. Later tries wait for multiples of it. */
@@ -102,8 +103,8 @@ public final class Regain {
         Confirmations votes = new Confirmations(quorum, batch.size());
         quorum.gather(null, node -> quorum.node(node).regain(claims, ballot, false), new Quorum.Counting<Renewed>() {
             @Override
-            public void on(int node, Renewed answer) {
-                votes.add(answer);
+            public void on(int node, Renewed response) {
+                votes.add(response);
             }
 
             @Override
@@ -112,7 +113,7 @@ public final class Regain {
             }
 
             @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
+            public void end(int responses, @Nullable StoreFailure noMajority) {
                 List<Job> confirmed = IntStream.range(0, batch.size())
                         .filter(votes::isConfirmed)
                         .mapToObj(batch::get)
@@ -146,7 +147,7 @@ public final class Regain {
         }
         return quorum.node(node).regain(remaining(some), ballot, true).handle((response, failure) -> {
             List<Kept> released = new ArrayList<>();
-            boolean answered = response != null && response.mark() == null;
+            boolean answered = response != null && response.lossId() == null;
             if (answered) {
                 tokens.see(response.fence());
             }

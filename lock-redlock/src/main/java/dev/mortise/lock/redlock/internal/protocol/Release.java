@@ -33,8 +33,8 @@ final class Release {
                 node -> pending.releaseAt(node, name, owner, () -> removedAt.add(node)),
                 new Quorum.Counting<Boolean>() {
                     @Override
-                    public void on(int node, Boolean answer) {
-                        (answer || removedAt.contains(node) ? removed : none)[0]++;
+                    public void on(int node, Boolean response) {
+                        (response || removedAt.contains(node) ? removed : none)[0]++;
                     }
 
                     @Override
@@ -43,9 +43,9 @@ final class Release {
                     }
 
                     @Override
-                    public void end(int answers, @Nullable StoreFailure silence) {
-                        if (silence != null) {
-                            result.completeExceptionally(silence);
+                    public void end(int responses, @Nullable StoreFailure noMajority) {
+                        if (noMajority != null) {
+                            result.completeExceptionally(noMajority);
                         } else {
                             // The servers that did not respond may have been the rest of a majority.
                             result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());

@@ -45,8 +45,8 @@ public final class RenewalBatch {
         Confirmations votes = new Confirmations(quorum, kept.size());
         quorum.gather(null, node -> renewAt(node, kept, since), new Quorum.Counting<Renewed>() {
             @Override
-            public void on(int node, Renewed answer) {
-                votes.add(answer);
+            public void on(int node, Renewed response) {
+                votes.add(response);
             }
 
             @Override
@@ -55,7 +55,7 @@ public final class RenewalBatch {
             }
 
             @Override
-            public void end(int answers, @Nullable StoreFailure silence) {
+            public void end(int responses, @Nullable StoreFailure noMajority) {
                 List<State> states = new ArrayList<>(kept.size());
                 boolean known = false;
                 long now = quorum.now();
@@ -66,8 +66,8 @@ public final class RenewalBatch {
                     known |= state != State.UNKNOWN;
                     states.add(state);
                 }
-                if (!known && silence != null) {
-                    result.completeExceptionally(silence);
+                if (!known && noMajority != null) {
+                    result.completeExceptionally(noMajority);
                 } else {
                     result.complete(new Result(since, states));
                 }
@@ -79,9 +79,9 @@ public final class RenewalBatch {
     /** Renews at one server. Handles lost state and missing keys even if the response arrives after the decision. */
     private CompletableFuture<Renewed> renewAt(int node, List<Kept> kept, long since) {
         return quorum.node(node).renew(kept).thenApply(response -> {
-            String mark = response.mark();
-            if (mark != null) {
-                health.lost(node, mark);
+            String lossId = response.lossId();
+            if (lossId != null) {
+                health.lost(node, lossId);
             }
             for (int i = 0; i < response.live().size(); i++) {
                 if (!response.live().get(i)) {

@@ -1,8 +1,8 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -60,23 +60,23 @@ final class Retirement {
      * belong to another deployment.
      */
     private CompletableFuture<List<String>> retire(Node node, long previous, Roster retired) {
-        return node.memory("")
-                .thenCompose(memory -> memory.generation() != previous
+        return node.state("")
+                .thenCompose(state -> state.generation() != previous
                         ? CompletableFuture.completedFuture(List.<String>of())
-                        : move(node, memory, retired)
+                        : move(node, state, retired)
                                 .thenApply(moved -> moved
                                         ? List.of(node.name())
                                         : warn(
                                                 node.name(),
-                                                new Node.Silence("its state changed meanwhile", false, null))))
+                                                new Node.RequestFailure("its state changed meanwhile", false, null))))
                 .exceptionally(failure -> warn(node.name(), failure));
     }
 
-    private CompletableFuture<Boolean> move(Node node, Memory memory, Roster retired) {
-        String mark = memory.mark();
-        return mark == null
-                ? node.enrol(memory.readyAtMicros(), retired)
-                : node.join(mark, quorum.terms(), 0, Admission.NOT_YET, retired);
+    private CompletableFuture<Boolean> move(Node node, ServerState state, Roster retired) {
+        String lossId = state.lossId();
+        return lossId == null
+                ? node.enrol(state.readyAtMicros(), retired)
+                : node.join(lossId, quorum.terms(), 0, Admission.NOT_YET, retired);
     }
 
     private List<String> warn(String server, Throwable failure) {

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
 import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
@@ -29,14 +29,14 @@ final class ServerHealth {
         }
     }
 
-    void lost(int node, String mark) {
-        Future<?> unused = recovery.sighted(node, mark);
+    void lost(int node, String lossId) {
+        Future<?> unused = recovery.sighted(node, lossId);
     }
 
-    void looked(int node, @Nullable Memory memory) {
-        String mark = memory == null ? null : memory.mark();
-        if (mark != null) {
-            lost(node, mark);
+    void onState(int node, @Nullable ServerState state) {
+        String lossId = state == null ? null : state.lossId();
+        if (lossId != null) {
+            lost(node, lossId);
         }
     }
 }

@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
 import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.Comparator;
 import java.util.List;
@@ -15,72 +15,72 @@ import org.jspecify.annotations.Nullable;
 /** The state of all servers from one round of reads. Immutable. */
 final class Survey {
     /** One server's state, or why it is unknown. */
-    record Reading(String server, @Nullable Memory memory, String failure) {}
+    record Reading(String server, @Nullable ServerState state, String failure) {}
 
     private final List<Reading> readings;
 
     /** The servers of the current generation, including those that restarted with their data. */
-    private final List<Memory> current;
+    private final List<ServerState> current;
 
     /** The servers of the current generation that have valid state. */
-    private final List<Memory> members;
+    private final List<ServerState> members;
 
     Survey(List<Reading> readings) {
         this.readings = List.copyOf(readings);
         current = recorded()
                 .map(one ->
                         recorded().filter(other -> belongTogether(one, other)).toList())
-                .max(Comparator.<List<Memory>>comparingLong(
+                .max(Comparator.<List<ServerState>>comparingLong(
                                 group -> isEstablished(group) ? group.get(0).generation() : -1)
                         .thenComparing(List::size))
                 .orElse(List.of());
-        members = current.stream().filter(memory -> !memory.lost()).toList();
+        members = current.stream().filter(state -> !state.lost()).toList();
     }
 
-    private static boolean belongTogether(Memory one, Memory other) {
+    private static boolean belongTogether(ServerState one, ServerState other) {
         return one.generation() == other.generation() && Objects.equals(one.terms(), other.terms());
     }
 
     /** A later generation counts only if it is this client's deployment, not that of a stray server. */
-    private boolean isEstablished(List<Memory> group) {
-        return group.size() > readings.size() / 2 || group.stream().anyMatch(Memory::listed);
+    private boolean isEstablished(List<ServerState> group) {
+        return group.size() > readings.size() / 2 || group.stream().anyMatch(ServerState::listed);
     }
 
-    private Stream<Memory> answered() {
-        return readings.stream().map(Reading::memory).filter(Objects::nonNull).map(Objects::requireNonNull);
+    private Stream<ServerState> responded() {
+        return readings.stream().map(Reading::state).filter(Objects::nonNull).map(Objects::requireNonNull);
     }
 
-    private Stream<Memory> recorded() {
-        return answered().filter(memory -> !memory.lost() || memory.terms() != null);
+    private Stream<ServerState> recorded() {
+        return responded().filter(state -> !state.lost() || state.terms() != null);
     }
 
     @Nullable
-    Memory memory(int node) {
-        return readings.get(node).memory();
+    ServerState state(int node) {
+        return readings.get(node).state();
     }
 
     /** Returns the loss id of a server that has lost its state. */
-    String mark(int node) {
-        return Objects.requireNonNull(Objects.requireNonNull(memory(node)).mark());
+    String lossId(int node) {
+        return Objects.requireNonNull(Objects.requireNonNull(state(node)).lossId());
     }
 
     /** The indices of the servers whose state matches. */
-    List<Integer> nodes(Predicate<Memory> which) {
+    List<Integer> nodes(Predicate<ServerState> which) {
         return IntStream.range(0, readings.size())
                 .filter(node -> {
-                    Memory memory = memory(node);
-                    return memory != null && which.test(memory);
+                    ServerState state = state(node);
+                    return state != null && which.test(state);
                 })
                 .boxed()
                 .toList();
     }
 
-    boolean isMember(Memory memory) {
-        return !memory.lost() && belongTogether(memory, current.get(0));
+    boolean isMember(ServerState state) {
+        return !state.lost() && belongTogether(state, current.get(0));
     }
 
-    int answers() {
-        return (int) answered().count();
+    int responses() {
+        return (int) responded().count();
     }
 
     int members() {
@@ -88,20 +88,20 @@ final class Survey {
     }
 
     int lost() {
-        return nodes(Memory::lost).size();
+        return nodes(ServerState::lost).size();
     }
 
     /**
      * Counts the servers that are not members and cannot join: they have other valid state, or know a later generation.
      */
     int strays() {
-        return nodes(memory -> memory.lost() ? memory.generation() > generation() : !isMember(memory))
+        return nodes(state -> state.lost() ? state.generation() > generation() : !isMember(state))
                 .size();
     }
 
     /** Whether all servers responded, and each is a member or can join. */
     boolean isComplete() {
-        return answers() == readings.size() && strays() == 0;
+        return responses() == readings.size() && strays() == 0;
     }
 
     /**
@@ -126,7 +126,7 @@ final class Survey {
 
     /** Whether this client's address list is recorded as that of the members. */
     boolean isListed() {
-        return current.stream().anyMatch(Memory::listed);
+        return current.stream().anyMatch(ServerState::listed);
     }
 
     /**
@@ -134,27 +134,29 @@ final class Survey {
      * same generation, or an operator has initialised it. Any other may have been restored after a data loss, or have
      * missed grants, and must not move.
      */
-    boolean missedChange(Memory behind) {
-        List<Memory> witnesses = members.isEmpty() && answers() == readings.size() ? current : members;
+    boolean missedChange(ServerState behind) {
+        List<ServerState> witnesses = members.isEmpty() && responses() == readings.size() ? current : members;
         return witnesses.stream()
-                .mapToLong(Memory::movedFrom)
+                .mapToLong(ServerState::movedFrom)
                 .anyMatch(from -> from >= 0
                         && (from == generation() || from == behind.generation() || from == behind.movedFrom()));
     }
 
     /** When a server that joins now may vote. */
     Node.Admission admission() {
-        return members.stream().anyMatch(Memory::changed) ? Node.Admission.AFTER_CHANGE : Node.Admission.AFTER_LOSS;
+        return members.stream().anyMatch(ServerState::changed)
+                ? Node.Admission.AFTER_CHANGE
+                : Node.Admission.AFTER_LOSS;
     }
 
     /** The largest token that a member knows. */
     long high() {
-        return members.stream().mapToLong(Memory::high).max().orElse(0);
+        return members.stream().mapToLong(ServerState::high).max().orElse(0);
     }
 
     /** The clock that is furthest ahead, in microseconds. */
     private long clock() {
-        return answered().mapToLong(Memory::nowMicros).max().orElse(0);
+        return responded().mapToLong(ServerState::nowMicros).max().orElse(0);
     }
 
     /**
@@ -162,7 +164,7 @@ final class Survey {
      * of every server's clock.
      */
     long floorByClock() {
-        return Math.max(answered().mapToLong(Memory::high).max().orElse(0), clock() + TokenSource.AHEAD_MICROS);
+        return Math.max(responded().mapToLong(ServerState::high).max().orElse(0), clock() + TokenSource.AHEAD_MICROS);
     }
 
     /**
@@ -174,43 +176,43 @@ final class Survey {
         if (!members.isEmpty()) {
             return Math.max(generation() + 1, clock());
         }
-        long lastMark = answered().mapToLong(Memory::markAtMicros).max().orElse(0);
-        long marks =
-                answered().mapToLong(memory -> Objects.hashCode(memory.mark())).sum();
-        return Math.max(generation() + 1, lastMark) + Math.floorMod(marks, 1_000_000);
+        long lastLoss = responded().mapToLong(ServerState::lostAtMicros).max().orElse(0);
+        long lossIdHash =
+                responded().mapToLong(state -> Objects.hashCode(state.lossId())).sum();
+        return Math.max(generation() + 1, lastLoss) + Math.floorMod(lossIdHash, 1_000_000);
     }
 
     /** The age of the latest loss, in microseconds. A clock that was set back gives zero. */
     long ageOfLastLoss() {
-        return answered()
-                .filter(Memory::lost)
-                .mapToLong(memory -> Math.max(0, memory.nowMicros() - memory.markAtMicros()))
+        return responded()
+                .filter(ServerState::lost)
+                .mapToLong(state -> Math.max(0, state.nowMicros() - state.lostAtMicros()))
                 .min()
                 .orElse(0);
     }
 
     /** Whether the same servers have lost their state in both surveys, with the same loss ids. */
-    boolean hasSameMarks(Survey other) {
-        return answered()
-                .map(Memory::mark)
+    boolean hasSameLossIds(Survey other) {
+        return responded()
+                .map(ServerState::lossId)
                 .toList()
-                .equals(other.answered().map(Memory::mark).toList());
+                .equals(other.responded().map(ServerState::lossId).toList());
     }
 
     StoreFailure failure(StoreFailure.Kind kind, String what, String advice) {
         StringJoiner all = new StringJoiner("; ", what + " (", ")");
         for (Reading reading : readings) {
-            Memory memory = reading.memory();
-            all.add(reading.server() + ": " + (memory == null ? reading.failure() : describe(memory)));
+            ServerState state = reading.state();
+            all.add(reading.server() + ": " + (state == null ? reading.failure() : describe(state)));
         }
         return new StoreFailure(kind, all.toString(), advice, false, null);
     }
 
-    private String describe(Memory memory) {
-        if (memory.lost()) {
-            return memory.generation() > generation() ? "not a member, restarted" : "has no lock state";
+    private String describe(ServerState state) {
+        if (state.lost()) {
+            return state.generation() > generation() ? "not a member, restarted" : "has no lock state";
         }
-        String terms = Objects.toString(memory.terms(), "an unknown format");
-        return isMember(memory) ? terms : "not a member, " + terms;
+        String terms = Objects.toString(state.terms(), "an unknown format");
+        return isMember(state) ? terms : "not a member, " + terms;
     }
 }

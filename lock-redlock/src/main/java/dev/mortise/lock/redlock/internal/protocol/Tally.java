@@ -8,7 +8,10 @@ import java.util.Map;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
-/** The votes of one round so far. Counts those of the most frequent generation, since no other can reach a majority sooner. */
+/**
+ * The votes of one round so far. Counts those of the most frequent generation, since no other can reach a majority
+ * sooner.
+ */
 final class Tally {
     /** The number of servers at which the owner already has a key, by token. */
     private final Map<Long, Integer> mine = new HashMap<>(4);

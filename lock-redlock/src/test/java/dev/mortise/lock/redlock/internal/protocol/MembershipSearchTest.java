@@ -3,8 +3,8 @@ package dev.mortise.lock.redlock.internal.protocol;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -24,7 +24,8 @@ import org.junit.jupiter.api.Test;
  * Searches all sequences of maintenance steps, up to a length, for two majorities that share no server. Servers A, B
  * and C are the members, and D replaces C. The clients are the real {@link Protocol}, with the old list or the new one.
  *
- * <p>A server's step takes no time. After a client's step, all waits run out; {@link SimulationTest} covers other timings.
+ * <p>A server's step takes no time. After a client's step, all waits run out; {@link SimulationTest} covers other
+ * timings.
  */
 class MembershipSearchTest {
     private static final int DEPTH = Integer.getInteger(
@@ -60,7 +61,7 @@ class MembershipSearchTest {
                     step.action().accept(world);
                     assertThat(world.split).as(world.history).isFalse();
                     replaced |= world.canGrant("bd");
-                    if (seen.add(world.state())) {
+                    if (seen.add(world.signature())) {
                         next.add(world);
                     }
                 }
@@ -121,9 +122,9 @@ class MembershipSearchTest {
             for (int i = 0; i < servers.length; i++) {
                 servers[i] = new ModelServer("first", () -> now, 1, Mutant.NONE);
                 now++;
-                String mark = servers[i].memory("", "").mark();
-                if (i < 3 && mark != null) {
-                    servers[i].join(mark, TERMS, 1, Admission.AT_ONCE, new Roster(1, OLD));
+                String lossId = servers[i].state("", "").lossId();
+                if (i < 3 && lossId != null) {
+                    servers[i].join(lossId, TERMS, 1, Admission.AT_ONCE, new Roster(1, OLD));
                 }
             }
             settle();
@@ -151,7 +152,7 @@ class MembershipSearchTest {
                 }
                 server(name).restart("run" + counter++, null);
                 now++;
-                server(name).memory("", "");
+                server(name).state("", "");
             }
         }
 
@@ -203,7 +204,7 @@ class MembershipSearchTest {
             while (now < to) {
                 long next = to;
                 for (ModelServer server : servers) {
-                    long ready = server.memory("", "").readyAtMicros();
+                    long ready = server.state("", "").readyAtMicros();
                     next = ready > now ? Math.min(next, ready) : next;
                 }
                 now = next;
@@ -225,38 +226,39 @@ class MembershipSearchTest {
             ModelServer other = server(pair.charAt(1));
             return one.votes()
                     && other.votes()
-                    && one.memory("", "").generation() == other.memory("", "").generation();
+                    && one.state("", "").generation() == other.state("", "").generation();
         }
 
         /**
          * Returns a key for this state, with generations replaced by their rank, so that equivalent states are explored
          * once. Drops late writes that a server would refuse.
          */
-        String state() {
+        String signature() {
             late.removeIf(write -> !write.call().test(server(write.server()).copy(() -> now)));
             TreeSet<Long> generations = new TreeSet<>(Set.of(0L));
             late.forEach(write -> generations.add(write.roster().generation()));
             for (ModelServer server : servers) {
-                generations.add(server.memory("", "").generation());
-                generations.add(Math.max(0, server.memory("", "").movedFrom()));
+                generations.add(server.state("", "").generation());
+                generations.add(Math.max(0, server.state("", "").movedFrom()));
             }
-            List<Object> state = new ArrayList<>();
+            List<Object> signature = new ArrayList<>();
             for (ModelServer server : servers) {
-                Memory memory = server.memory("", OLD);
-                state.add(!memory.lost() ? "valid" : now - memory.markAtMicros() < LEASE_MICROS ? "just lost" : "lost");
-                state.add(generations.headSet(memory.generation()).size());
-                state.add(generations.headSet(memory.movedFrom(), true).size());
-                state.add(memory.listed());
-                state.add(server.memory("", NEW).listed());
+                ServerState state = server.state("", OLD);
+                signature.add(
+                        !state.lost() ? "valid" : now - state.lostAtMicros() < LEASE_MICROS ? "just lost" : "lost");
+                signature.add(generations.headSet(state.generation()).size());
+                signature.add(generations.headSet(state.movedFrom(), true).size());
+                signature.add(state.listed());
+                signature.add(server.state("", NEW).listed());
             }
             for (Write write : late) {
-                state.add(write.server() + write.kind() + write.roster().addresses());
-                state.add(generations.headSet(write.roster().generation()).size());
+                signature.add(write.server() + write.kind() + write.roster().addresses());
+                signature.add(generations.headSet(write.roster().generation()).size());
             }
             for (long until : leasedUntil) {
-                state.add(until > now);
+                signature.add(until > now);
             }
-            return state.toString();
+            return signature.toString();
         }
 
         private final class Remote implements Node {
@@ -271,7 +273,7 @@ class MembershipSearchTest {
 
             private <T> CompletableFuture<T> send(Function<ModelServer, T> call) {
                 return network.cut().indexOf(name) >= 0
-                        ? CompletableFuture.failedFuture(new Silence("unreachable", false, null))
+                        ? CompletableFuture.failedFuture(new RequestFailure("unreachable", false, null))
                         : CompletableFuture.completedFuture(call.apply(server(name)));
             }
 
@@ -283,7 +285,7 @@ class MembershipSearchTest {
                 if (late.size() < 2 && writes == network.promptWrites() + 1) {
                     late.add(new Write(name, kind, roster, call));
                 }
-                return CompletableFuture.failedFuture(new Silence("timeout", true, null));
+                return CompletableFuture.failedFuture(new RequestFailure("timeout", true, null));
             }
 
             @Override
@@ -292,14 +294,14 @@ class MembershipSearchTest {
             }
 
             @Override
-            public CompletableFuture<Memory> memory(String addresses) {
-                return send(server -> server.memory("", addresses));
+            public CompletableFuture<ServerState> state(String addresses) {
+                return send(server -> server.state("", addresses));
             }
 
             @Override
             public CompletableFuture<Boolean> join(
-                    String mark, Terms terms, long floor, Admission admission, Roster roster) {
-                return write(admission.name(), roster, server -> server.join(mark, terms, floor, admission, roster));
+                    String lossId, Terms terms, long floor, Admission admission, Roster roster) {
+                return write(admission.name(), roster, server -> server.join(lossId, terms, floor, admission, roster));
             }
 
             @Override

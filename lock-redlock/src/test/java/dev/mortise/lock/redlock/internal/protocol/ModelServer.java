@@ -4,10 +4,10 @@ import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
 import dev.mortise.lock.redlock.internal.protocol.Node.Look;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
 import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
 import dev.mortise.lock.redlock.internal.protocol.Node.Renewed;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
 import java.util.ArrayList;
@@ -51,9 +51,9 @@ public final class ModelServer {
         private long movedFrom = -1;
         private long was;
         private final Map<String, Long> lists = new HashMap<>(4);
-        private String markRun = "";
-        private String mark = "";
-        private long markAt;
+        private String lossRun = "";
+        private String lossId = "";
+        private long lostAt;
         private final Map<String, Key> locks = new HashMap<>(4);
         private final Map<String, Fence> fences = new HashMap<>(4);
 
@@ -71,9 +71,9 @@ public final class ModelServer {
             copy.movedFrom = movedFrom;
             copy.was = was;
             copy.lists.putAll(lists);
-            copy.markRun = markRun;
-            copy.mark = mark;
-            copy.markAt = markAt;
+            copy.lossRun = lossRun;
+            copy.lossId = lossId;
+            copy.lostAt = lostAt;
             copy.locks.putAll(locks);
             copy.fences.putAll(fences);
             return copy;
@@ -118,7 +118,7 @@ public final class ModelServer {
 
     // ---- Inspection and manipulation by tests
 
-    boolean remembers() {
+    boolean hasState() {
         return mutant == Mutant.M21_NO_RUN_ID_CHECK ? !data.run.isEmpty() : data.run.equals(processRun);
     }
 
@@ -137,7 +137,7 @@ public final class ModelServer {
     }
 
     boolean votes() {
-        return remembers() && clockMicros.getAsLong() >= data.ready;
+        return hasState() && clockMicros.getAsLong() >= data.ready;
     }
 
     public void dropKey(String name) {
@@ -163,17 +163,17 @@ public final class ModelServer {
         return key;
     }
 
-    private String mark(String call) {
-        if (!data.markRun.equals(processRun)) {
+    private String lossId(String call) {
+        if (!data.lossRun.equals(processRun)) {
             long now = clockMicros.getAsLong();
             data.was = data.run.isEmpty() ? data.was : data.high;
-            data.markRun = processRun;
-            data.mark = mutant == Mutant.M26_MARK_FROM_MESSAGE
+            data.lossRun = processRun;
+            data.lossId = mutant == Mutant.M26_MARK_FROM_MESSAGE
                     ? call
                     : now / 1_000_000 + "." + now % 1_000_000 + "." + call;
-            data.markAt = now;
+            data.lostAt = now;
         }
-        return data.mark;
+        return data.lossId;
     }
 
     private long generation() {
@@ -198,8 +198,8 @@ public final class ModelServer {
 
     public Vote propose(String call, Proposal p) {
         long now = clockMicros.getAsLong();
-        if (!remembers()) {
-            return new Vote(Answer.NO_MEMORY, 0, 0, mark(call), 0);
+        if (!hasState()) {
+            return new Vote(Answer.NO_MEMORY, 0, 0, lossId(call), 0);
         }
         long longest = data.terms.longestMillis();
         if (mutant != Mutant.M32_TERMS_NOT_CHECKED && (!data.terms.equals(p.terms()) || p.leaseMillis() > longest)) {
@@ -260,8 +260,8 @@ public final class ModelServer {
     }
 
     public Renewed renew(String call, List<Kept> kept) {
-        if (!remembers() && mutant != Mutant.M30_RENEW_WITHOUT_MEMORY) {
-            return new Renewed(mark(call), List.of(), 0, 0);
+        if (!hasState() && mutant != Mutant.M30_RENEW_WITHOUT_MEMORY) {
+            return new Renewed(lossId(call), List.of(), 0, 0);
         }
         List<Boolean> live = new ArrayList<>(kept.size());
         for (Kept each : kept) {
@@ -279,12 +279,12 @@ public final class ModelServer {
             }
             live.add(is);
         }
-        return new Renewed(null, live, remembers() ? generation() : 1, 0);
+        return new Renewed(null, live, hasState() ? generation() : 1, 0);
     }
 
     public Renewed regain(String call, List<Kept> kept, TokenSource.Choice choice, boolean create) {
-        if (!remembers()) {
-            return new Renewed(mark(call), List.of(), 0, 0);
+        if (!hasState()) {
+            return new Renewed(lossId(call), List.of(), 0, 0);
         }
         long ballot = choice.token();
         boolean near = ballot <= Math.max(data.high + STEP, clockMicros.getAsLong() + choice.aheadMicros())
@@ -329,20 +329,20 @@ public final class ModelServer {
         return true;
     }
 
-    public Memory memory(String call, String addresses) {
+    public ServerState state(String call, String addresses) {
         long now = clockMicros.getAsLong();
         boolean listed =
                 Long.valueOf(data.generation).equals(data.lists.get(addresses)) || mutant == Mutant.M52_ANY_LIST_ADMITS;
-        if (remembers()) {
+        if (hasState()) {
             boolean changed = data.generationAt >= 0
                     && now - data.generationAt < data.terms.longestMillis() * 1000
                     && mutant != Mutant.M53_NEW_MEMBER_WAITS_FROM_ITS_MARK;
-            return new Memory(
+            return new ServerState(
                     null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed, data.movedFrom);
         }
-        String mark = mark(call);
-        return new Memory(
-                mark, data.markAt, now, data.was, 0, data.terms, data.generation, listed, false, data.movedFrom);
+        String lossId = lossId(call);
+        return new ServerState(
+                lossId, data.lostAt, now, data.was, 0, data.terms, data.generation, listed, false, data.movedFrom);
     }
 
     public List<Roster> lists() {
@@ -352,7 +352,7 @@ public final class ModelServer {
     }
 
     public boolean enrol(long readyAtMicros, Roster roster) {
-        if (!remembers() || readyAtMicros != data.ready || roster.generation() < data.generation) {
+        if (!hasState() || readyAtMicros != data.ready || roster.generation() < data.generation) {
             return false;
         }
         if (roster.generation() > data.generation) {
@@ -364,11 +364,11 @@ public final class ModelServer {
         return true;
     }
 
-    public boolean join(String mark, Terms terms, long floor, Admission admission, Roster roster) {
-        boolean unmarked = mutant == Mutant.M13_JOIN_WITHOUT_MARK_CHECK && !remembers();
-        String reserved = mark + ":" + roster.generation();
-        boolean same = data.mark.equals(mark) || data.mark.equals(reserved);
-        if (!unmarked && (!data.markRun.equals(processRun) || !same)) {
+    public boolean join(String lossId, Terms terms, long floor, Admission admission, Roster roster) {
+        boolean skipsLossIdCheck = mutant == Mutant.M13_JOIN_WITHOUT_MARK_CHECK && !hasState();
+        String reserved = lossId + ":" + roster.generation();
+        boolean same = data.lossId.equals(lossId) || data.lossId.equals(reserved);
+        if (!skipsLossIdCheck && (!data.lossRun.equals(processRun) || !same)) {
             return false;
         }
         if (roster.generation() < data.generation && admission != Admission.AT_ONCE) {
@@ -379,13 +379,13 @@ public final class ModelServer {
         data.generation = roster.generation();
         data.lists.put(roster.addresses(), roster.generation());
         if (admission == Admission.NOT_YET) {
-            data.mark = reserved;
+            data.lossId = reserved;
             return true;
         }
         long now = clockMicros.getAsLong();
         data.ready = switch (admission) {
             case AT_ONCE, NOT_YET -> now;
-            case AFTER_LOSS -> Math.min(data.markAt, now) + terms.longestMillis() * 1000;
+            case AFTER_LOSS -> Math.min(data.lostAt, now) + terms.longestMillis() * 1000;
             case AFTER_CHANGE -> now + terms.longestMillis() * 1000;
         };
         data.generationAt = admission == Admission.AFTER_CHANGE ? now : -1;
@@ -394,8 +394,8 @@ public final class ModelServer {
         data.floor = data.high;
         data.past = data.high;
         data.pastAt = -1;
-        data.markRun = "";
-        data.mark = "";
+        data.lossRun = "";
+        data.lossId = "";
         return true;
     }
 

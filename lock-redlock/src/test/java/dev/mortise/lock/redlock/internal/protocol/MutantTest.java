@@ -39,7 +39,7 @@ class MutantTest {
     @ParameterizedTest
     @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "NONE")
     @Slow("tests the generator; areCaught covers every mutant")
-    void areFoundAnew(Mutant mutant) {
+    void areFoundByGeneratedScenarios(Mutant mutant) {
         for (long seed = 1; seed <= SEEDS; seed++) {
             for (Faults faults : Faults.values()) {
                 SimulatedScenario scenario = SimulatedScenario.of(seed, faults, 3, SimulatedCorpus.NEAR);

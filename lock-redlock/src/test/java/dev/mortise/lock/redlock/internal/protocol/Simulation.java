@@ -5,11 +5,11 @@ import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
 import dev.mortise.lock.redlock.internal.protocol.Node.Look;
-import dev.mortise.lock.redlock.internal.protocol.Node.Memory;
 import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
 import dev.mortise.lock.redlock.internal.protocol.Node.Renewed;
+import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
-import dev.mortise.lock.redlock.internal.protocol.Node.Silence;
+import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import dev.mortise.lock.redlock.internal.protocol.Node.Vote;
 import dev.mortise.lock.redlock.internal.protocol.RenewalBatch.State;
@@ -101,7 +101,7 @@ final class Simulation {
     private int runs;
     private int calls;
     private int owners;
-    private boolean nobodyRemembers;
+    private boolean allStateLost;
     private boolean clocksJumped;
     private boolean repaired;
     private boolean rolledBack;
@@ -126,8 +126,8 @@ final class Simulation {
         private String owner;
         private long token;
         private long leaseMillis;
-        private long asked;
-        private long answered;
+        private long requested;
+        private long responded;
         private long until;
         private long untilTicker;
         private long ended = -1;
@@ -261,12 +261,12 @@ final class Simulation {
                     mutant);
             if (!scenario.fresh() && i < n) {
                 servers[i].join(
-                        servers[i].memory("0", "").mark(), TERMS, 1, Admission.AT_ONCE, new Roster(1, addresses));
+                        servers[i].state("0", "").lossId(), TERMS, 1, Admission.AT_ONCE, new Roster(1, addresses));
             }
         }
         if (scenario.fresh()) {
             totalLosses.add(0L);
-            nobodyRemembers = true;
+            allStateLost = true;
         }
         for (int i = 0; i < clients.length; i++) {
             clients[i] = new Client(i);
@@ -415,7 +415,7 @@ final class Simulation {
         if (!scenario.silent()) {
             at(
                     now + LOST_AFTER,
-                    () -> on(c, process, () -> future.completeExceptionally(new Silence("lost", true, null))));
+                    () -> on(c, process, () -> future.completeExceptionally(new RequestFailure("lost", true, null))));
         }
     }
 
@@ -439,7 +439,7 @@ final class Simulation {
                             () -> on(
                                     c,
                                     process,
-                                    () -> future.completeExceptionally(new Silence("refused", false, null))));
+                                    () -> future.completeExceptionally(new RequestFailure("refused", false, null))));
                 }
                 return;
             }
@@ -473,8 +473,8 @@ final class Simulation {
             return new Vote(Answer.OK, p.token(), 0, "", 1);
         }
 
-        private Memory invented() {
-            return new Memory(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1);
+        private ServerState invented() {
+            return new ServerState(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1);
         }
 
         @Override
@@ -524,7 +524,7 @@ final class Simulation {
                             : new Vote(v.answer(), 0, v.restMillis(), v.detail(), v.generation()));
                 case M38_MARKS_FORGOTTEN ->
                     vote.thenCompose(v -> v.answer() == Answer.NO_MEMORY
-                            ? CompletableFuture.failedFuture(new Silence("has lost its lock state", false, null))
+                            ? CompletableFuture.failedFuture(new RequestFailure("has lost its lock state", false, null))
                             : CompletableFuture.completedFuture(v));
                 default -> vote;
             };
@@ -537,7 +537,7 @@ final class Simulation {
             boolean[] counted = new boolean[1];
             CompletableFuture<Renewed> renewed = send(
                     c, node, List.of(), () -> "renew " + kept.get(0).owner() + " (" + kept.size() + ")", server -> {
-                        if (!counted[0] && server.remembers()) {
+                        if (!counted[0] && server.hasState()) {
                             counted[0] = true;
                             for (int i = 0; i < really.length; i++) {
                                 Kept each = kept.get(i);
@@ -551,7 +551,7 @@ final class Simulation {
                 return renewed.thenApply(r -> {
                     List<Boolean> live = new ArrayList<>();
                     for (int i = 0; i < yes.length; i++) {
-                        boolean its = r.mark() == null && r.live().get(i);
+                        boolean its = r.lossId() == null && r.live().get(i);
                         live.add(its || yes[i] >= majority - 1);
                         yes[i] += its ? 1 : 0;
                     }
@@ -586,14 +586,14 @@ final class Simulation {
         }
 
         @Override
-        public CompletableFuture<Memory> memory(String addresses) {
+        public CompletableFuture<ServerState> state(String addresses) {
             String call = call();
-            CompletableFuture<Memory> memory =
-                    send(c, node, List.of(), () -> "memory", server -> server.memory(call, addresses));
+            CompletableFuture<ServerState> state =
+                    send(c, node, List.of(), () -> "memory", server -> server.state(call, addresses));
             if (otherTerms(c)) {
-                return memory.thenApply(m -> new Memory(
-                        m.mark(),
-                        m.markAtMicros(),
+                return state.thenApply(m -> new ServerState(
+                        m.lossId(),
+                        m.lostAtMicros(),
                         m.nowMicros(),
                         m.high(),
                         m.readyAtMicros(),
@@ -604,17 +604,18 @@ final class Simulation {
                         m.movedFrom()));
             }
             if (mutant == Mutant.M06_JOIN_READS_TOO_FEW) {
-                CompletableFuture<Memory> few = memory.handle((m, failure) -> m == null || m.lost() ? invented() : m);
+                CompletableFuture<ServerState> few =
+                        state.handle((m, failure) -> m == null || m.lost() ? invented() : m);
                 int process = c.process;
                 at(now + 100 * MILLI, () -> on(c, process, () -> few.complete(invented())));
                 return few;
             }
-            return memory;
+            return state;
         }
 
         @Override
         public CompletableFuture<Boolean> join(
-                String mark, Terms terms, long floor, Admission admission, Roster roster) {
+                String lossId, Terms terms, long floor, Admission admission, Roster roster) {
             boolean begins = floor > BEGIN + TokenSource.AHEAD_MICROS / 2;
             long its = mutant == Mutant.M24_INIT_WITHOUT_FLOOR && begins ? 1 : floor;
             Admission when = mutant == Mutant.M25_JOIN_VOTES_AT_ONCE && admission != Admission.NOT_YET
@@ -624,8 +625,8 @@ final class Simulation {
                     c,
                     node,
                     List.of(),
-                    () -> "join " + mark + " floor " + (its - BEGIN) + " " + when,
-                    server -> server.join(mark, otherTerms(c) ? TERMS : terms, its, when, roster));
+                    () -> "join " + lossId + " floor " + (its - BEGIN) + " " + when,
+                    server -> server.join(lossId, otherTerms(c) ? TERMS : terms, its, when, roster));
         }
 
         @Override
@@ -666,7 +667,7 @@ final class Simulation {
     }
 
     private void attempt(Client c, int name, long leaseMillis, String owner, boolean again) {
-        long asked = now;
+        long requested = now;
         log(() -> "c" + c.id + ": acquire " + nameOf(name) + " " + owner);
         c.attemptOwners[name] = owner;
         Acquisition attempt = c.protocol.acquire(nameOf(name), owner, leaseMillis, 60_000_000_000L);
@@ -681,10 +682,10 @@ final class Simulation {
                 claim.owner = owner;
                 claim.token = granted.token();
                 claim.leaseMillis = leaseMillis;
-                claim.asked = asked;
-                claim.answered = now;
+                claim.requested = requested;
+                claim.responded = now;
                 long since = mutant == Mutant.M07_DEADLINE_FROM_REPLY ? c.ticker() : granted.since();
-                counted(c, claim, since);
+                setDeadline(c, claim, since);
                 claims.add(claim);
                 c.holds[name] = claim;
                 grants++;
@@ -702,7 +703,7 @@ final class Simulation {
                         at(now + 20 * MILLI, () -> on(c, process, () -> giveBack(c, name, claim)));
                     }
                 } else {
-                    nothingIsLeft(name, owner, again);
+                    checkNoKeyRemains(name, owner, again);
                 }
             }
         });
@@ -712,7 +713,7 @@ final class Simulation {
     }
 
     /** Sets the claim's deadline, and ends the hold when that passes. */
-    private void counted(Client c, Claim claim, long since) {
+    private void setDeadline(Client c, Claim claim, long since) {
         claim.untilTicker = since + claim.leaseMillis * 1_000_000 - Quorum.margin(claim.leaseMillis);
         claim.until = c.when(claim.untilTicker);
         int process = c.process;
@@ -731,11 +732,11 @@ final class Simulation {
             c.unknown[name] = null;
             log(() -> "c" + c.id + ": release unknown " + claim.owner);
             CompletableFuture<Boolean> unused = c.protocol.release(nameOf(name), claim.owner);
-            nothingIsLeft(name, claim.owner, false);
+            checkNoKeyRemains(name, claim.owner, false);
         }
     }
 
-    private void nothingIsLeft(int name, String owner, boolean again) {
+    private void checkNoKeyRemains(int name, String owner, boolean again) {
         at(now + 60 * MILLI, () -> {
             for (int i = 0; i < n; i++) {
                 if (!again && !rolledBack && !faulted.contains(owner) && servers[i].has(nameOf(name), owner, 0)) {
@@ -771,7 +772,7 @@ final class Simulation {
         c.holds[name] = null;
         log(() -> "c" + c.id + ": release " + claim.owner);
         CompletableFuture<Boolean> unused = c.protocol.release(nameOf(name), claim.owner);
-        nothingIsLeft(name, claim.owner, false);
+        checkNoKeyRemains(name, claim.owner, false);
     }
 
     private void renew(Client c) {
@@ -811,7 +812,7 @@ final class Simulation {
                             claim.renewed.add(sent);
                             long since = mutant == Mutant.M16_RENEWED_FROM_REPLY ? c.ticker() : renewal.since();
                             if (c.when(since + claim.leaseMillis * 1_000_000) > claim.until) {
-                                counted(c, claim, since);
+                                setDeadline(c, claim, since);
                             }
                         }
                     }
@@ -860,22 +861,22 @@ final class Simulation {
         drain(now + 3000 * MILLI);
         // With two address lists in use, only an operator knows which servers should vote.
         if (!scenario.has(Set.of(Kind.MOVE))) {
-            works();
+            checkLiveness();
         }
         judge();
     }
 
     private void totalLoss() {
-        long remember =
-                Stream.of(servers).limit(n).filter(ModelServer::remembers).count();
-        if (remember < n - majority + 1) {
+        long withState =
+                Stream.of(servers).limit(n).filter(ModelServer::hasState).count();
+        if (withState < n - majority + 1) {
             majorityLosses.add(now);
         }
-        boolean nobody = remember == 0;
-        if (nobody && !nobodyRemembers) {
+        boolean allLost = withState == 0;
+        if (allLost && !allStateLost) {
             totalLosses.add(now);
         }
-        nobodyRemembers = nobody;
+        allStateLost = allLost;
     }
 
     private void step(Step step) {
@@ -991,7 +992,7 @@ final class Simulation {
             case REPAIR -> {
                 if (runs) {
                     repaired = true;
-                    CompletableFuture<List<String>> unused = c.protocol.repair();
+                    CompletableFuture<List<String>> unused = c.protocol.initialise();
                 }
             }
         }
@@ -1000,7 +1001,7 @@ final class Simulation {
     // ---- Liveness
 
     /** Ends all faults, and checks that every client can still get the lock. */
-    private void works() {
+    private void checkLiveness() {
         log(() -> "-- the faults end");
         for (Client c : clients) {
             c.slowRequests = 0;
@@ -1031,10 +1032,10 @@ final class Simulation {
         if (!old) {
             drain(now + busy * MILLI * 11 / 10);
         }
-        int remember = 0;
+        int withState = 0;
         int vote = 0;
         for (ModelServer server : List.of(servers).subList(0, n)) {
-            remember += server.remembers() ? 1 : 0;
+            withState += server.hasState() ? 1 : 0;
             vote += server.votes() ? 1 : 0;
         }
         for (Client c : clients) {
@@ -1047,7 +1048,7 @@ final class Simulation {
                     if ((vote >= majority && tries >= 3 && !old) || now - begin > 10_000 * MILLI) {
                         found(
                                 Property.L1,
-                                "not granted to c" + c.id + " by " + tries + " tries; " + remember
+                                "not granted to c" + c.id + " by " + tries + " tries; " + withState
                                         + " servers remember, " + vote + " vote");
                         return;
                     }
@@ -1057,18 +1058,18 @@ final class Simulation {
             release(c, 0);
             drain(now + 50 * MILLI);
         }
-        mended();
+        checkAllServersVote();
     }
 
     /** Checks that every server eventually votes again while a client keeps using the lock. */
-    private void mended() {
+    private void checkAllServersVote() {
         for (int i = 0; i < n; i++) {
             long begin = now;
             while (!servers[i].votes()) {
                 if (now - begin > 10_000 * MILLI) {
                     found(
                             Property.L1,
-                            "n" + i + (servers[i].remembers() ? " does not vote" : " has no memory") + " for ever");
+                            "n" + i + (servers[i].hasState() ? " does not vote" : " has no memory") + " for ever");
                     return;
                 }
                 acquire(clients[0], 0, TERMS.longestMillis());
@@ -1082,8 +1083,8 @@ final class Simulation {
     // ---- History checks
 
     private static boolean between(List<Long> losses, Claim a, Claim b) {
-        long from = Math.min(a.asked, b.asked);
-        long to = Math.max(a.answered, b.answered);
+        long from = Math.min(a.requested, b.requested);
+        long to = Math.max(a.responded, b.responded);
         for (long loss : losses) {
             if (loss >= from && loss <= to) {
                 return true;
@@ -1107,21 +1108,21 @@ final class Simulation {
                 if (i < j && g.token == h.token && !sameOwner) {
                     found(unordered, Property.F1, g, h);
                 }
-                if (g.answered < h.asked && (g.token > h.token || (g.token == h.token && !sameOwner))) {
+                if (g.responded < h.requested && (g.token > h.token || (g.token == h.token && !sameOwner))) {
                     found(unordered, Property.F2, g, h);
                 }
-                if (g.token < h.token && g.renewed.stream().anyMatch(sent -> sent > h.answered)) {
+                if (g.token < h.token && g.renewed.stream().anyMatch(sent -> sent > h.responded)) {
                     found(lost || unordered, Property.S6, g, h);
                 }
-                boolean bothHold = g.answered < g.end() && h.answered < h.end();
+                boolean bothHold = g.responded < g.end() && h.responded < h.end();
                 if (!bothHold || sameOwner) {
                     continue;
                 }
                 boolean risked = clocksJumped || repaired;
-                if (g.answered < h.answered && g.token >= h.token) {
+                if (g.responded < h.responded && g.token >= h.token) {
                     found(lost || risked, Property.F3, g, h);
                 }
-                if ((g.answered < h.answered || (g.answered == h.answered && i < j)) && h.answered < g.end()) {
+                if ((g.responded < h.responded || (g.responded == h.responded && i < j)) && h.responded < g.end()) {
                     found(risked, Property.S1, g, h);
                 }
             }
@@ -1139,8 +1140,8 @@ final class Simulation {
                 "%s token %d, asked %.3f, held from %.3f to %.3f",
                 claim.owner,
                 claim.token - BEGIN,
-                claim.asked / 1000.0,
-                claim.answered / 1000.0,
+                claim.requested / 1000.0,
+                claim.responded / 1000.0,
                 claim.end() / 1000.0);
     }
 }

@@ -21,7 +21,7 @@ class SimulationTest extends VirtualTimeProperty {
 
     /** Runs the corpus, whose scenarios break flawed variants of the protocol. */
     @Test
-    void holdsInWhatBrokeOthers() {
+    void protocolPassesTheCorpus() {
         List<String> broken = new ArrayList<>();
         for (SimulatedCorpus.Entry entry : SimulatedCorpus.ALL) {
             Simulation simulation = Simulation.run(entry.scenario(), Mutant.NONE);
