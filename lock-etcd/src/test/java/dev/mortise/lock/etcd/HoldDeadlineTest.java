@@ -110,7 +110,7 @@ class HoldDeadlineTest {
         Leases dead = clients.client(Via.URI, 3, network.port()).all(names).acquire();
         disconnect();
 
-        // Two leases are 6 s. One quarantine after another takes at least 18 s.
+        // The quarantines must overlap: together they take two leases, 6 s, and in sequence at least 18 s.
         assertThat(other.all(names).tryAcquire(Duration.ofSeconds(11))).isPresent();
 
         assertThat(dead.isHeld()).isFalse();

@@ -30,7 +30,7 @@ final class MySqlStatements implements LockStatements {
     private final MariaDbStatements shared;
 
     /**
-     * Here, acquire only updates an existing row, and takes owner, owner, lease, name and owner. For the parameters of
+     * The acquire statement only updates an existing row, and takes owner, owner, lease, name and owner. For the parameters of
      * adopt, see {@link #adopt}.
      */
     private final StatementTexts texts;

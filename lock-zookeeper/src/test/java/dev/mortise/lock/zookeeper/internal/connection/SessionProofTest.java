@@ -68,7 +68,7 @@ class SessionProofTest extends VirtualTimeProperty {
         long maxGap = 1 + random.nextLong(400);
         boolean cut = false;
         for (long now = 0; now < 12_000; now++) {
-            // The client stops sending at 9,000, so the session expires and the last proved end is tested.
+            // The client stops sending after 9 s, so that the session expires and tests the last proved deadline.
             if (now >= nextRequest && now < 9_000) {
                 nextRequest = now + 1 + random.nextLong(maxGap);
                 boolean write = random.nextInt(3) > 0;
