@@ -170,7 +170,8 @@ final class RedisNode implements Node {
                     number(a, 8),
                     number(a, 9) == 1,
                     number(a, 10) == 1,
-                    number(a, 11));
+                    number(a, 11),
+                    (int) number(a, 12));
         });
     }
 

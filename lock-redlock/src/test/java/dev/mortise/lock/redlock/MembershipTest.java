@@ -114,6 +114,34 @@ class MembershipTest {
                 .hasMessageContaining("replace fewer servers");
     }
 
+    /** With lists of three and five, servers 0 and 1 would be one majority, and servers 2 to 4 another. */
+    @Test
+    void noCommandAdmitsALongerList() throws Exception {
+        deployment.add(new RedisServer());
+        String five = uri(0, 1, 2, 3, 4);
+        assertThatThrownBy(() -> RedlockLocks.replace(five, Map.of())).hasMessageContaining("has 3 servers");
+        assertThatThrownBy(() -> RedlockLocks.initialise(five, Map.of())).hasMessageContaining("has 3 servers");
+        holds.sure(client(five), "x", LEASE);
+        assertThat(List.of(server(3), server(4))).noneMatch(Deployment::votes);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void shorterListIsRefused(boolean restarted) throws Exception {
+        deployment.add(new RedisServer());
+        deployment.servers.forEach(server -> server.ask("DEL", StoredLayout.META));
+        String five = uri(0, 1, 2, 3, 4);
+        RedlockLocks.initialise(five, deployment.options());
+        if (restarted) {
+            restart(true, 0, 1, 2);
+        }
+        String three = uri(0, 1, 2);
+        assertThatThrownBy(() -> client(three)).hasMessageContainingAll("has 5 servers", "list exactly");
+        assertThatThrownBy(() -> RedlockLocks.replace(three, Map.of())).hasMessageContaining("has 5 servers");
+        assertThatThrownBy(() -> RedlockLocks.initialise(three, Map.of())).hasMessageContaining("has 5 servers");
+        holds.sure(client(five), "x", LEASE);
+    }
+
     @Test
     void replacementIsSafeWhileTheOldServerAndItsClientsRun() throws Exception {
         LockBackend rival = client(uri(0, 1, 3));

@@ -177,6 +177,7 @@ class ModelTest {
                                     ServerState::changed,
                                     ServerState::movedFrom)
                             .containsExactly(its.generation(), its.listed(), its.changed(), its.movedFrom());
+                    assertThat(ours.recordedSize()).as(description).isEqualTo(its.recordedSize());
                     assertThat(model.lists()).as(description).containsExactlyInAnyOrderElementsOf(get(real.lists()));
                     assertThat(ours.terms()).as(description).isEqualTo(its.terms());
                     near(ours.nowMicros() / 1000, its.nowMicros() / 1000, description);

@@ -5,6 +5,7 @@ import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 
 /** The operator's commands. Each completes with the names of the servers that it admitted, and may be repeated. */
 final class Administration {
@@ -25,22 +26,29 @@ final class Administration {
      * second holder, with a larger token.
      */
     CompletableFuture<List<String>> initialise() {
-        return quorum.survey()
-                .thenCompose(found -> bootstrap.withTerms(found, survey -> {
-                    if (survey.isListed() || survey.lost() == 0) {
-                        return membership
-                                .reconcile(survey)
-                                .thenCompose(x -> bootstrap.admit(survey, Admission.AT_ONCE, survey.generation()));
-                    }
-                    return membership
-                            .beginGeneration(survey)
-                            .thenCompose(x -> bootstrap.admit(survey, Admission.AT_ONCE, survey.nextGeneration()));
-                }));
+        return administer(survey -> {
+            if (survey.isListed() || survey.lost() == 0) {
+                return membership
+                        .reconcile(survey)
+                        .thenCompose(x -> bootstrap.admit(survey, Admission.AT_ONCE, survey.generation()));
+            }
+            return membership
+                    .beginGeneration(survey)
+                    .thenCompose(x -> bootstrap.admit(survey, Admission.AT_ONCE, survey.nextGeneration()));
+        });
     }
 
     /** Makes this client's list the membership. Its empty servers vote one longest lease later. */
     CompletableFuture<List<String>> replace() {
-        return quorum.survey().thenCompose(found -> bootstrap.withTerms(found, this::replace));
+        return administer(this::replace);
+    }
+
+    /** Refuses a longer list as well: its new servers would vote while clients with the recorded list still run. */
+    private CompletableFuture<List<String>> administer(Function<Survey, CompletableFuture<List<String>>> step) {
+        return quorum.survey()
+                .thenCompose(survey -> survey.recordedSize() == quorum.size()
+                        ? bootstrap.withTerms(survey, step)
+                        : CompletableFuture.failedFuture(Membership.wrongSize(survey)));
     }
 
     private CompletableFuture<List<String>> replace(Survey survey) {

@@ -137,7 +137,7 @@ final class Bootstrap {
                         .join(survey.lossId(node), quorum.terms(), floor, admission, membership.roster(generation)));
     }
 
-    /** Adopts the stored terms and continues, or fails if there is no majority or the terms conflict. */
+    /** Adopts the stored terms and continues, or fails if there is no majority, the list is too short or the terms conflict. */
     <T> CompletableFuture<T> withTerms(Survey survey, Function<Survey, CompletableFuture<T>> next) {
         Terms stored = survey.terms();
         StoreFailure failure = null;
@@ -151,6 +151,8 @@ final class Bootstrap {
                     StoreFailure.Kind.OTHER,
                     "the servers' lock state has an unsupported format",
                     "use the version of Mortise that wrote it");
+        } else if (survey.recordedSize() > quorum.size()) {
+            failure = Membership.wrongSize(survey);
         } else if (stored != null && termsGiven && !stored.equals(quorum.terms())) {
             failure = survey.failure(
                     StoreFailure.Kind.OTHER,

@@ -28,7 +28,7 @@ final class Membership {
 
     /** Brings the record up to date as far as no operator is needed. Completes with whether it changed a server. */
     CompletableFuture<Boolean> reconcile(Survey survey) {
-        if (survey.terms() == null) {
+        if (survey.terms() == null || survey.recordedSize() > quorum.size()) {
             return CompletableFuture.completedFuture(false);
         }
         long generation = survey.generation();
@@ -76,6 +76,16 @@ final class Membership {
                 nodes,
                 node -> quorum.node(node)
                         .enrol(Objects.requireNonNull(survey.state(node)).readyAtMicros(), roster(generation)));
+    }
+
+    /** A majority of a shorter list need not intersect a majority of a longer one. */
+    static StoreFailure wrongSize(Survey survey) {
+        return survey.failure(
+                StoreFailure.Kind.OTHER,
+                "the deployment has " + survey.recordedSize()
+                        + " servers, and a list of another length could give a lock two holders",
+                "list exactly its servers; to change their number, stop all clients and run DEL " + Node.STATE_KEY
+                        + " on every server");
     }
 
     static StoreFailure notListed(Survey survey) {

@@ -201,6 +201,7 @@ public interface Node {
      * @param changed whether the generation changed within the longest lease
      * @param movedFrom the generation from which the server moved to this one with its state; this generation if an
      *     operator initialised it; otherwise -1
+     * @param recordedSize how many servers this generation's lists name; 0 if {@code listed}, or if that is unknown
      */
     record ServerState(
             @Nullable String lossId,
@@ -212,7 +213,8 @@ public interface Node {
             long generation,
             boolean listed,
             boolean changed,
-            long movedFrom) {
+            long movedFrom,
+            int recordedSize) {
         boolean lost() {
             return lossId != null;
         }

@@ -129,6 +129,12 @@ final class Survey {
         return current.stream().anyMatch(ServerState::listed);
     }
 
+    /** Returns how many servers the deployment has. Without a record of that, it is the length of this client's list. */
+    int recordedSize() {
+        int size = current.stream().mapToInt(ServerState::recordedSize).max().orElse(0);
+        return size == 0 || isListed() ? readings.size() : size;
+    }
+
     /**
      * Whether a server of an earlier generation has only missed the change: a server of the current one comes from the
      * same generation, or an operator has initialised it. Any other may have been restored after a data loss, or have

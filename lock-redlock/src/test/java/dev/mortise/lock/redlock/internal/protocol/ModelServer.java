@@ -333,16 +333,41 @@ public final class ModelServer {
         long now = clockMicros.getAsLong();
         boolean listed =
                 Long.valueOf(data.generation).equals(data.lists.get(addresses)) || mutant == Mutant.M52_ANY_LIST_ADMITS;
+        int size = lists().stream()
+                .filter(list -> !listed && list.generation() == data.generation)
+                .mapToInt(list -> list.addresses().split(",", -1).length)
+                .max()
+                .orElse(0);
         if (hasState()) {
             boolean changed = data.generationAt >= 0
                     && now - data.generationAt < data.terms.longestMillis() * 1000
                     && mutant != Mutant.M53_NEW_MEMBER_WAITS_FROM_ITS_MARK;
             return new ServerState(
-                    null, 0, now, data.high, data.ready, data.terms, data.generation, listed, changed, data.movedFrom);
+                    null,
+                    0,
+                    now,
+                    data.high,
+                    data.ready,
+                    data.terms,
+                    data.generation,
+                    listed,
+                    changed,
+                    data.movedFrom,
+                    size);
         }
         String lossId = lossId(call);
         return new ServerState(
-                lossId, data.lostAt, now, data.was, 0, data.terms, data.generation, listed, false, data.movedFrom);
+                lossId,
+                data.lostAt,
+                now,
+                data.was,
+                0,
+                data.terms,
+                data.generation,
+                listed,
+                false,
+                data.movedFrom,
+                size);
     }
 
     public List<Roster> lists() {

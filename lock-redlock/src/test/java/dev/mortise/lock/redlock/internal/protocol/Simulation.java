@@ -474,7 +474,7 @@ final class Simulation {
         }
 
         private ServerState invented() {
-            return new ServerState(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1);
+            return new ServerState(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1, 0);
         }
 
         @Override
@@ -601,7 +601,8 @@ final class Simulation {
                         m.generation(),
                         m.listed(),
                         m.changed(),
-                        m.movedFrom()));
+                        m.movedFrom(),
+                        m.recordedSize()));
             }
             if (mutant == Mutant.M06_JOIN_READS_TOO_FEW) {
                 CompletableFuture<ServerState> few =
