@@ -112,7 +112,7 @@ public final class UriText {
         try {
             return Optional.of(URLDecoder.decode(text.replace("+", "%2B"), StandardCharsets.UTF_8));
         } catch (IllegalArgumentException e) {
-            return Optional.empty(); // Its message quotes the text.
+            return Optional.empty(); // Drop the exception, because its message quotes the text, which may be secret.
         }
     }
 

@@ -187,7 +187,7 @@ public final class JdbcTransactionLock {
         }
     }
 
-    // ---- PostgreSQL ----------------------------------------------------------------------------------------------
+    // PostgreSQL
 
     /**
      * Returns the name's advisory key, which the caller splits into two 32-bit numbers. PostgreSQL keeps such keys
@@ -301,7 +301,7 @@ public final class JdbcTransactionLock {
         }
     }
 
-    // ---- H2 ------------------------------------------------------------------------------------------------------
+    // H2
 
     private static final int H2_DUPLICATE = 23505;
 

@@ -67,7 +67,7 @@ class FileTest {
         return new JdbcProvider().open(StoreUri.parse("jdbc:sqlite:" + path, Map.of()), context(CALL_TIMEOUT));
     }
 
-    // ---- The file disappears
+    // The file disappears
 
     /** While the file is moved away, every call fails. After it is moved back, the locks are unchanged. */
     @Test
@@ -266,7 +266,7 @@ class FileTest {
         granted(a, claim("n"));
     }
 
-    // ---- Unsuitable files and URLs
+    // Unsuitable files and URLs
 
     @ParameterizedTest
     @ValueSource(

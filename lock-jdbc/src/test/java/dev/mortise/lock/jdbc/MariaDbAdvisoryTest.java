@@ -76,7 +76,7 @@ class MariaDbAdvisoryTest {
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 
-    // ---- Helpers
+    // Helpers
 
     private String key(String name) {
         return NamedLockDialect.key(store.database, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
@@ -115,7 +115,7 @@ class MariaDbAdvisoryTest {
         return waiter.get(30, TimeUnit.SECONDS).grant().orElseThrow(() -> new AssertionError("not granted"));
     }
 
-    // ---- Keys
+    // Keys
 
     /**
      * The derivation of a key must never change. A key is lower-case, short enough for MySQL, of constant length, and
@@ -211,7 +211,7 @@ class MariaDbAdvisoryTest {
         assertThat(status("COM_EXECUTE_SQL")).isEqualTo(executed + 8);
     }
 
-    // ---- Waiting
+    // Waiting
 
     /** A waiter queues in the server, and gets the lock at the release, not when the lease ends. */
     @Test
@@ -259,7 +259,7 @@ class MariaDbAdvisoryTest {
         await().until(() -> waiting() == 0);
     }
 
-    // ---- Lost sessions
+    // Lost sessions
 
     /** After the holder's session is killed, it still excludes others and renews with the same token. */
     @Test

@@ -308,7 +308,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
         return more;
     }
 
-    // ---- TLS -----------------------------------------------------------------------------------------------------
+    // TLS
 
     /** A user that requires TLS with a client certificate can connect with one, and otherwise gets advice. */
     @ParameterizedTest

@@ -164,7 +164,7 @@ class MariaDbSettingsTest {
         }
     }
 
-    // ---- The application's own DataSource
+    // The application's own DataSource
 
     private HikariDataSource pool(String options, boolean autoCommit, boolean readOnly, String isolation) {
         HikariConfig config = new HikariConfig();
@@ -248,7 +248,7 @@ class MariaDbSettingsTest {
                 (self, method, arguments) -> kept);
     }
 
-    // ---- Costs
+    // Costs
 
     /**
      * Even in a small table, a renewal reads only its own rows. A scan would lock rows that other clients are renewing.

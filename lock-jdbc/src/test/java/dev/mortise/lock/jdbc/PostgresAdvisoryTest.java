@@ -74,7 +74,7 @@ class PostgresAdvisoryTest {
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 
-    // ---- Helpers
+    // Helpers
 
     private long key(String name) {
         return AdvisoryDialect.hash(store.schema, LockTable.DEFAULT_NAME, StoredLayout.encode(name));
@@ -121,7 +121,7 @@ class PostgresAdvisoryTest {
         return waiter.get(30, TimeUnit.SECONDS).grant().orElseThrow(() -> new AssertionError("not granted"));
     }
 
-    // ---- Keys
+    // Keys
 
     /** The derivation of a key must never change, or two versions would wait in different queues. */
     @Test
@@ -153,7 +153,7 @@ class PostgresAdvisoryTest {
         }
     }
 
-    // ---- Lost sessions
+    // Lost sessions
 
     /**
      * After the holder's session is terminated, it still excludes others. Its renewal keeps the token and retakes the
@@ -289,7 +289,7 @@ class PostgresAdvisoryTest {
         assertThat(rival.release(claim)).isTrue();
     }
 
-    // ---- Lost responses
+    // Lost responses
 
     /** A grant commits, but its response is lost. A retry returns the same grant, and a release frees the lock. */
     @ParameterizedTest
@@ -353,7 +353,7 @@ class PostgresAdvisoryTest {
         });
     }
 
-    // ---- Waiting
+    // Waiting
 
     /** Waiters queue in the server, and are served one at a time. */
     @Test
@@ -495,7 +495,7 @@ class PostgresAdvisoryTest {
         rival.close();
     }
 
-    // ---- Limits
+    // Limits
 
     /** At the role's connection limit, an acquire fails with advice, and held locks still renew. */
     @Test
@@ -553,7 +553,7 @@ class PostgresAdvisoryTest {
         });
     }
 
-    // ---- Faults inside the server
+    // Faults inside the server
 
     /**
      * If another transaction locks the row, the acquire fails and frees the key. The same client can acquire
@@ -671,7 +671,7 @@ class PostgresAdvisoryTest {
         granted(client, claim("b"));
     }
 
-    // ---- Rows
+    // Rows
 
     /** A row written before the clock was set back ends one lease from now, and not a year later. */
     @Test

@@ -181,7 +181,7 @@ class PostgresSettingsTest {
         }
     }
 
-    // ---- The application's own DataSource
+    // The application's own DataSource
 
     private HikariDataSource pool(String role, int size) {
         return pool(role, size, config -> {});

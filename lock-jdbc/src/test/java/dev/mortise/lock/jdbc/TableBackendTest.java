@@ -74,7 +74,7 @@ class TableBackendTest {
         store.close();
     }
 
-    // ---- acquire
+    // Acquire
 
     /** A refusal returns a retry delay and the holder's remaining lease, not the contender's. */
     @Test
@@ -248,7 +248,7 @@ class TableBackendTest {
         assertThat(a.release(held.claim())).isTrue();
     }
 
-    // ---- tokens
+    // Tokens
 
     /** Tokens grow when the clock was far ahead for a while: the row's token counts, not the clock alone. */
     @Test
@@ -285,7 +285,7 @@ class TableBackendTest {
         assertThat(a.release(first.claim())).isFalse();
     }
 
-    // ---- renew
+    // Renew
 
     /**
      * Grants that were released, never existed, or have a wrong owner or token are reported as ended. The holder's
@@ -337,7 +337,7 @@ class TableBackendTest {
         });
     }
 
-    // ---- release
+    // Release
 
     /** A release never ends another owner's claim, however late it is. */
     @Test
@@ -362,7 +362,7 @@ class TableBackendTest {
         granted(b, claim(NAME));
     }
 
-    // ---- adopt
+    // Adopt
 
     /** The heir replaces a live grant and gets a larger token. The former owner can neither renew nor release. */
     @Test
@@ -400,7 +400,7 @@ class TableBackendTest {
         assertThatThrownBy(() -> b.adopt(other, claim(NAME))).isInstanceOf(IllegalArgumentException.class);
     }
 
-    // ---- holder
+    // Holder
 
     @Test
     void reportsTheHolder() throws SQLException {
@@ -416,7 +416,7 @@ class TableBackendTest {
         assertThatThrownBy(() -> a.holder("")).isInstanceOf(IllegalArgumentException.class);
     }
 
-    // ---- names
+    // Names
 
     /** Each unusual name is a separate lock, and is returned unchanged. */
     @Test
@@ -489,7 +489,7 @@ class TableBackendTest {
                 .isZero();
     }
 
-    // ---- format
+    // Format
 
     /**
      * Acquire, holder and adopt refuse a row of another format or an unknown strategy, and name both versions. The row
@@ -523,7 +523,7 @@ class TableBackendTest {
         }
     }
 
-    // ---- life cycle
+    // Life cycle
 
     /** Claims outlive their client. Closing is idempotent and releases nothing, and later calls fail. */
     @Test

@@ -206,7 +206,7 @@ class FaultsTest {
         idle.close();
     }
 
-    // ---- Unknown outcomes
+    // Unknown outcomes
 
     @Test
     void everyOperationCanBeRetriedAfterALostResponse() throws InterruptedException {
@@ -337,7 +337,7 @@ class FaultsTest {
         }
     }
 
-    // ---- Error replies
+    // Error replies
 
     private static LockStoreException refused(Callable<?> operation) {
         Throwable thrown = catchThrowable(operation::call);

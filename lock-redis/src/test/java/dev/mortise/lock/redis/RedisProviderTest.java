@@ -154,7 +154,7 @@ class RedisProviderTest {
         }
     }
 
-    // ---- The probe
+    // The probe
 
     /** Runs the work, and returns the messages that the probe logged. */
     private static List<String> logged(Runnable work) {

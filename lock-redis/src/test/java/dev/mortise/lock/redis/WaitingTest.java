@@ -898,7 +898,7 @@ class WaitingTest {
         assertThat(subscribers()).isLessThanOrEqualTo(1);
     }
 
-    // ---- Release and acquire in one round trip
+    // Release and acquire in one round trip
 
     private Attempt releaseAndAcquire(RedisBackend backend, Claim from, Claim to, boolean live) {
         List<Attempt> passed = new ArrayList<>();

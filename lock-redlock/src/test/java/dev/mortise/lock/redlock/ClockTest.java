@@ -153,7 +153,7 @@ class ClockTest {
         return Long.valueOf((String) ((List<?>) server.ask("TIME")).get(0));
     }
 
-    // ---- Client clocks
+    // Client clocks
 
     /** A protocol client with its own wall clock. */
     private static final class Client implements AutoCloseable {

@@ -56,7 +56,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
         return NamedLockDialect.key(database(), lockTable.name(), name);
     }
 
-    // ---- Sessions ------------------------------------------------------------------------------------------------
+    // Sessions
 
     @Override
     public Session open(boolean reopening, long nanos) throws SQLException {
@@ -112,7 +112,7 @@ public final class MariaDbAdvisoryDialect extends MariaDbDialect implements Name
         }
     }
 
-    // ---- Keys ----------------------------------------------------------------------------------------------------
+    // Keys
 
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)

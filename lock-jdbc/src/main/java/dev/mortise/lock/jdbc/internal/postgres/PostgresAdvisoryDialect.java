@@ -105,7 +105,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
         return AdvisoryDialect.hash(schema, tableName, name);
     }
 
-    // ---- Sessions ------------------------------------------------------------------------------------------------
+    // Sessions
 
     @Override
     public Session open(boolean reopening, long nanos) throws SQLException {
@@ -276,7 +276,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
         return acquireWithKey;
     }
 
-    // ---- Keys ----------------------------------------------------------------------------------------------------
+    // Keys
 
     @Override
     public TakeResult take(PreparedConnection db, Object key, String name, String owner, long leaseMillis)

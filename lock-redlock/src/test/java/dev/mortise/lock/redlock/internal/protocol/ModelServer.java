@@ -98,7 +98,7 @@ public final class ModelServer {
         return copy;
     }
 
-    // ---- Faults
+    // Faults
 
     public void flush() {
         data = new Data();
@@ -116,7 +116,7 @@ public final class ModelServer {
         }
     }
 
-    // ---- Inspection and manipulation by tests
+    // Inspection and manipulation by tests
 
     boolean hasState() {
         return mutant == Mutant.M21_NO_RUN_ID_CHECK ? !data.run.isEmpty() : data.run.equals(processRun);
@@ -148,7 +148,7 @@ public final class ModelServer {
         data.fences.remove(name);
     }
 
-    // ---- The scripts
+    // The scripts
 
     private long millis() {
         return clockMicros.getAsLong() / 1000;

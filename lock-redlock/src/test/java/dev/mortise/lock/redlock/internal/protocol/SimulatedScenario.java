@@ -165,7 +165,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         return new SimulatedScenario(servers, timeout, silent, fresh, others);
     }
 
-    // ---- The generator
+    // The generator
 
     /** The sets of faults that a generated scenario may contain. */
     enum Faults {

@@ -328,7 +328,7 @@ final class Simulation {
         return name == 0 ? "x" : "y";
     }
 
-    // ---- Time
+    // Time
 
     private void at(long time, Runnable run) {
         events.add(new Event(time, numbers++, run));
@@ -355,7 +355,7 @@ final class Simulation {
         }
     }
 
-    // ---- Network
+    // Network
 
     private <T> CompletableFuture<T> send(
             Client c, int node, List<String> owners, Supplier<String> what, Function<ModelServer, T> call) {
@@ -656,7 +656,7 @@ final class Simulation {
         }
     }
 
-    // ---- Clients
+    // Clients
 
     private void acquire(Client c, int name, long leaseMillis) {
         if (c.attempts[name] != null || c.holds[name] != null) {
@@ -848,7 +848,7 @@ final class Simulation {
         });
     }
 
-    // ---- Steps
+    // Steps
 
     void run() {
         for (Step step : scenario.steps()) {
@@ -999,7 +999,7 @@ final class Simulation {
         }
     }
 
-    // ---- Liveness
+    // Liveness
 
     /** Ends all faults, and checks that every client can still get the lock. */
     private void checkLiveness() {
@@ -1081,7 +1081,7 @@ final class Simulation {
         }
     }
 
-    // ---- History checks
+    // History checks
 
     private static boolean between(List<Long> losses, Claim a, Claim b) {
         long from = Math.min(a.requested, b.requested);
