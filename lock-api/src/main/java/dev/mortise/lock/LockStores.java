@@ -39,6 +39,7 @@ public final class LockStores implements AutoCloseable {
         final String shown;
         final @Nullable StoreAddress address;
         final Guarantees declared;
+        boolean chosen;
 
         @Nullable
         LockClient client;
@@ -95,6 +96,7 @@ public final class LockStores implements AutoCloseable {
 
     /**
      * Returns the client of the weakest store that is strong enough. Of equal stores, the first listed is chosen.
+     * Logs a warning, once, if the store's declaration has a {@linkplain Guarantees#contradiction() contradiction}.
      *
      * @throws StakesNotMetException if no store is strong enough; the message says which installed backends would be
      * @throws LockStoreException if the chosen store cannot be used; there is no fallback to another
@@ -140,6 +142,14 @@ public final class LockStores implements AutoCloseable {
                     + describe(client.guarantees(), handover));
         }
         weakest.client = client;
+        if (!weakest.chosen) {
+            weakest.chosen = true;
+            String shown = weakest.shown;
+            client.guarantees()
+                    .contradiction()
+                    .ifPresent(what -> System.getLogger("dev.mortise.lock")
+                            .log(System.Logger.Level.WARNING, shown + ": " + what + "; use it for low stakes only"));
+        }
         return client;
     }
 

@@ -10,6 +10,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.logging.Logger;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.ForAll;
@@ -20,10 +21,12 @@ import net.jqwik.api.lifecycle.BeforeProperty;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
+@ExtendWith(QuietLog.class)
 class LockStoresTest {
     private TestProviders providers;
 
@@ -51,6 +54,28 @@ class LockStoresTest {
     @CsvSource({"LOW,BEST_EFFORT", "MEDIUM,QUORUM", "HIGH,CONSENSUS"})
     void stakesAskForAConsistency(Stakes stakes, Consistency least) {
         assertThat(stakes.least()).isEqualTo(least);
+    }
+
+    /** The test providers declare no event of any level. */
+    @ParameterizedTest
+    @CsvSource({
+        "BEST_EFFORT,",
+        "QUORUM,[MINORITY_LOSS]",
+        "DATABASE,[STORE_RESTART]",
+        "CONSENSUS,'[FAILOVER, MINORITY_LOSS]'"
+    })
+    void warnsOnceAboutALevelThatContradictsTheEvents(Consistency level, String missing) {
+        List<String> logged = new ArrayList<>();
+        Logger logger = Logger.getLogger("dev.mortise.lock");
+        logger.setFilter(entry -> !logged.add(entry.getLevel() + " " + entry.getMessage()));
+        try (LockStores stores = of(uri(level, 1))) {
+            assertThat(stores.at(Stakes.LOW)).isSameAs(stores.at(Stakes.LOW));
+        } finally {
+            logger.setFilter(null);
+        }
+        assertThat(logged)
+                .hasSize(missing == null ? 0 : 1)
+                .allSatisfy(line -> assertThat(line).contains("WARNING", uri(level, 1), missing));
     }
 
     @Provide

@@ -1,5 +1,8 @@
 package dev.mortise.lock.spi;
 
+import java.util.EnumSet;
+import java.util.Set;
+
 /** How reliably a store keeps a grant. The constants are ordered from weakest to strongest. */
 public enum Consistency {
     /** A single server, whose failover or restart can lose a lock. */
@@ -9,5 +12,15 @@ public enum Consistency {
     /** A database, as reliable as its commits and its failover. */
     DATABASE,
     /** A replicated log, which loses no acknowledged grant while a majority of its servers survives. */
-    CONSENSUS
+    CONSENSUS;
+
+    /** The events that exclusion and token order must survive at this level. */
+    public Set<StoreEvent> requiredEvents() {
+        return switch (this) {
+            case BEST_EFFORT -> EnumSet.noneOf(StoreEvent.class);
+            case QUORUM -> EnumSet.of(StoreEvent.MINORITY_LOSS);
+            case DATABASE -> EnumSet.of(StoreEvent.STORE_RESTART);
+            case CONSENSUS -> EnumSet.of(StoreEvent.FAILOVER, StoreEvent.MINORITY_LOSS);
+        };
+    }
 }

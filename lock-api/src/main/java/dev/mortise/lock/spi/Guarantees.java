@@ -61,6 +61,19 @@ public final class Guarantees {
         return consistency;
     }
 
+    /**
+     * Describes the {@linkplain Consistency#requiredEvents() events that the consistency requires} but that exclusion or
+     * token order is not declared to survive. Empty if there are none.
+     */
+    public Optional<String> contradiction() {
+        Set<StoreEvent> missing = consistency.requiredEvents();
+        missing.removeIf(event -> exclusionSurvives.contains(event) && tokensSurvive.contains(event));
+        return missing.isEmpty()
+                ? Optional.empty()
+                : Optional.of("the backend declares consistency " + consistency
+                        + ", but not that exclusion and tokens survive " + missing + ", which that level requires");
+    }
+
     /** The events during which the leases of two holders still never overlap. */
     public Set<StoreEvent> exclusionSurvives() {
         return exclusionSurvives;

@@ -44,5 +44,9 @@ final class ClientLifecycle implements SmartInitializingSingleton {
                             + "etcd or ZooKeeper.",
                     null);
         }
+        client.guarantees()
+                .contradiction()
+                .ifPresent(what -> System.getLogger("dev.mortise.lock")
+                        .log(System.Logger.Level.WARNING, client + ": " + what + "; use it for low stakes only"));
     }
 }

@@ -14,10 +14,13 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,6 +49,24 @@ class AutoConfigurationTest {
         HikariDataSource pool = new HikariDataSource();
         pool.setJdbcUrl("jdbc:h2:file:" + folder.resolve("h2"));
         return pool;
+    }
+
+    /** H2 is a database, but a crash can lose its last commits. */
+    @Test
+    void warnsAboutALevelThatContradictsTheEvents() {
+        List<String> logged = new ArrayList<>();
+        Logger logger = Logger.getLogger("dev.mortise.lock");
+        logger.setFilter(entry -> !logged.add(entry.getLevel() + " " + entry.getMessage()));
+        try {
+            runner.withPropertyValues("mortise.uri=" + uri())
+                    .run(context -> assertThat(context).hasNotFailed());
+            assertThat(logged).isEmpty();
+            runner.withPropertyValues("mortise.uri=jdbc:h2:file:" + folder.resolve("h2"), "mortise.stakes=medium")
+                    .run(context -> assertThat(context).hasNotFailed());
+            assertThat(logged).singleElement().asString().contains("WARNING", "DATABASE", "[STORE_RESTART]");
+        } finally {
+            logger.setFilter(null);
+        }
     }
 
     @Test
