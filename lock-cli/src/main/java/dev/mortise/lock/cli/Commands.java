@@ -176,7 +176,7 @@ final class Commands {
                         .type(String.class)
                         .paramLabel("URI")
                         .description(
-                                "The store. Default MORTISE_STORE. For your own backend, list its jars in CLASSPATH.")
+                                "The store. Default MORTISE_STORE. For your own backend, list its jars in MORTISE_CLASSPATH.")
                         .build())
                 .addOption(option())
                 .addOption(passwordFile())

@@ -41,7 +41,13 @@ final class Store {
         this.options = options;
         this.inherited = inherited;
         this.isDefault = isDefault;
-        parsed = new StoreAddress(uri, options, Providers.find()).parsed();
+        Providers providers = Providers.find();
+        parsed = new StoreAddress(uri, options, providers).parsed();
+        try {
+            providers.of(parsed.scheme());
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(e.getMessage() + "; list a backend's jars in MORTISE_CLASSPATH", e);
+        }
         shown = parsed.toString();
     }
 

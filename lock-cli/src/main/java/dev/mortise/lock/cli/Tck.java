@@ -2,7 +2,6 @@ package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.TextFile;
-import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.tck.TckRun;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -81,17 +80,7 @@ final class Tck implements SignalHandler {
                         + Text.quoted(text));
     }
 
-    private void requireBackend() throws Failure {
-        String scheme = store.scheme();
-        try {
-            Providers.find().of(scheme);
-        } catch (IllegalArgumentException e) {
-            throw new Failure(Failure.USAGE, e.getMessage() + "; for your own backend, list its jars in CLASSPATH", e);
-        }
-    }
-
     int call() throws Failure {
-        requireBackend();
         for (String name : List.of("INT", "TERM", "HUP")) {
             try {
                 Signal.handle(new Signal(name), this);

@@ -20,8 +20,11 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.jar.JarEntry;
 import java.util.jar.JarOutputStream;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The {@code ./mortise} script, with a backend that is not part of its build. */
 @Slow("builds the command line with Maven")
@@ -51,8 +54,8 @@ class LauncherTest {
         }
     }
 
-    @Test
-    void tckLoadsJarsFromClasspath() throws Exception {
+    @BeforeEach
+    void packBackend() throws Exception {
         Path lib = Files.createDirectory(folder.resolve("my lib"));
         String type = Outside.class.getName().replace('.', '/') + ".class";
         try (JarOutputStream jar = new JarOutputStream(Files.newOutputStream(lib.resolve("outside.jar")));
@@ -62,10 +65,51 @@ class LauncherTest {
             jar.putNextEntry(new JarEntry("META-INF/services/" + BackendProvider.class.getName()));
             jar.write(Outside.class.getName().getBytes(StandardCharsets.UTF_8));
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void everyCommandLoadsJarsFromItsOwnVariable(boolean archive) throws Exception {
+        Path launcher = Path.of("..", "mortise").toAbsolutePath();
+        if (archive) {
+            assertThat(output(launcher, "--version")).startsWith("mortise ");
+            Path builds = Path.of("target", "mortise").toAbsolutePath();
+            Path home = Files.createDirectories(folder.resolve("archive/bin")).getParent();
+            Files.createSymbolicLink(
+                    home.resolve("lib"),
+                    builds.resolve(Files.readString(builds.resolve("current")).strip()));
+            launcher = Files.copy(Path.of("src/archive/bin/mortise"), home.resolve("bin/mortise"));
+            assertThat(launcher.toFile().setExecutable(true)).isTrue();
+        }
+        assertThat(output(launcher, "stores")).contains("outside");
+        String nested = "echo \"$CLASSPATH\"; '" + launcher + "' status job; '" + launcher + "' list";
+        assertThat(output(launcher, "run", "job", "-s", "outside://here", "-o", "label=me", "-c", nested)
+                        .lines())
+                .startsWith("the job's own.jar")
+                .filteredOn(line -> line.contains("job") && line.contains("me"))
+                .hasSize(2);
+    }
+
+    private String output(Path launcher, String... arguments) throws Exception {
+        try (Processes processes = new Processes()) {
+            ProcessBuilder builder = processes.track(new ProcessBuilder(launcher.toString()));
+            builder.command().addAll(List.of(arguments));
+            builder.directory(folder.toFile())
+                    .environment()
+                    .putAll(Map.of("MORTISE_CLASSPATH", "my lib/*", "CLASSPATH", "the job's own.jar"));
+            Mortise run = Mortise.start(folder, builder);
+            assertThat(run.process.waitFor(8, TimeUnit.MINUTES)).as(run::err).isTrue();
+            assertThat(run.exit()).as(run.err()).isZero();
+            return run.out();
+        }
+    }
+
+    @Test
+    void tckLoadsJarsFromClasspath() throws Exception {
         try (Processes processes = new Processes()) {
             Mortise without = tck(processes, "");
             assertThat(without.exit()).as(without.err()).isEqualTo(64);
-            assertThat(without.err()).contains("no store for the scheme outside", "CLASSPATH");
+            assertThat(without.err()).contains("no store for the scheme outside", "MORTISE_CLASSPATH");
 
             Mortise with = tck(processes, "my lib/*");
             assertThat(with.exit()).as(with.err() + with.out()).isZero();
