@@ -45,6 +45,7 @@
     <!-- Generated cases per run of the kit. The thorough profile has the kit's full counts. -->
     <mortise.tck.scenarios>40</mortise.tck.scenarios>
     <mortise.tck.schedules>3</mortise.tck.schedules>
+    <mortise.tck.idle>0</mortise.tck.idle>
     <mortise.simulation.scale>1</mortise.simulation.scale>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- Every jar entry gets this time, so that the same sources give the same bytes. -->
@@ -484,6 +485,7 @@
             <systemPropertyVariables>
               <mortise.tck.scenarios>${mortise.tck.scenarios}</mortise.tck.scenarios>
               <mortise.tck.schedules>${mortise.tck.schedules}</mortise.tck.schedules>
+              <mortise.tck.idle>${mortise.tck.idle}</mortise.tck.idle>
               <mortise.simulation.scale>${mortise.simulation.scale}</mortise.simulation.scale>
             </systemPropertyVariables>
             <includes>
@@ -728,6 +730,7 @@
       <properties>
         <mortise.tck.scenarios>120</mortise.tck.scenarios>
         <mortise.tck.schedules>12</mortise.tck.schedules>
+        <mortise.tck.idle>65</mortise.tck.idle>
         <mortise.simulation.scale>8</mortise.simulation.scale>
       </properties>
     </profile>

@@ -3,15 +3,19 @@ package dev.mortise.lock.tck;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.report.RunRecord;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
 import dev.mortise.lock.tck.internal.rules.Clients;
+import dev.mortise.lock.tck.internal.rules.ClockRules;
 import dev.mortise.lock.tck.internal.rules.Deployment;
+import dev.mortise.lock.tck.internal.rules.ExtraTrials;
 import dev.mortise.lock.tck.internal.rules.FailureShrinker;
 import dev.mortise.lock.tck.internal.rules.FaultRules;
 import dev.mortise.lock.tck.internal.rules.FeatureRules;
 import dev.mortise.lock.tck.internal.rules.Findings;
 import dev.mortise.lock.tck.internal.rules.Findings.Failure;
+import dev.mortise.lock.tck.internal.rules.IdleNames;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import dev.mortise.lock.tck.internal.rules.Progress;
 import dev.mortise.lock.tck.internal.rules.ProxyControls;
@@ -26,6 +30,8 @@ import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
@@ -55,7 +61,10 @@ final class Kit implements AutoCloseable {
     private final FailureShrinker shrinker;
     private final Map<Rule, RuleResult> results = new EnumMap<>(Rule.class);
     private @Nullable FaultRules faultRules;
-    private @Nullable Exception faultRulesThrew;
+    private @Nullable IdleNames idleNames;
+
+    /** The exception that ended the run; null while it can continue. */
+    private @Nullable Throwable abortedBy;
 
     /** {@code out} receives each progress line, with the number of rules judged so far. */
     Kit(Store store, Settings settings, ObjIntConsumer<String> out) {
@@ -84,7 +93,19 @@ final class Kit implements AutoCloseable {
                 deployment,
                 findings,
                 Collections.unmodifiableMap(results),
-                progress.phaseTimes());
+                progress.phaseTimes(),
+                abortedBy == null ? null : abortedBy.toString());
+    }
+
+    boolean isAborted() {
+        return abortedBy != null;
+    }
+
+    /** The rule that points most closely to the bug, if the scenarios found one. */
+    Optional<Rule> firstCause() {
+        return findings.causes()
+                .first(rule ->
+                        rule.scope != Rule.Scope.CLIENT && settings.asked().contains(rule));
     }
 
     /** Returns the verdict on one rule, and tests the rule if it has none yet. */
@@ -93,7 +114,12 @@ final class Kit implements AutoCloseable {
         if (result == null) {
             Duration before = progress.timeInPhases();
             long began = System.nanoTime();
-            result = judgeNow(rule);
+            try {
+                result = judgeNow(rule);
+            } catch (Exception | Error e) {
+                abortedBy = abortedBy == null ? e : abortedBy;
+                throw e;
+            }
             Duration took = Duration.ofNanos(System.nanoTime() - began)
                     .minus(progress.timeInPhases().minus(before));
             result = new RuleResult(rule, result.status(), result.tries(), took, result.message(), result.evidence());
@@ -101,7 +127,9 @@ final class Kit implements AutoCloseable {
             progress.print("rule " + rule.number() + " "
                     + switch (result.status()) {
                         case PASSED -> "holds";
-                        case FAILED -> "IS BROKEN";
+                        case FAILED ->
+                            "IS BROKEN: "
+                                    + Objects.requireNonNull(result.evidence()).seen();
                         case KNOWN -> "is a known failure: " + result.message();
                         case SKIPPED -> "is not tested: " + result.message();
                     });
@@ -110,8 +138,21 @@ final class Kit implements AutoCloseable {
     }
 
     private RuleResult judgeNow(Rule rule) throws Exception {
+        if (store instanceof PlainStore plain && !plain.tests(rule)) {
+            if (rule == Rule.R5_6) {
+                runner.showLostUpdate();
+            }
+            return RuleResult.skipped(rule, plain.lacking(rule));
+        }
+        startIdleTime();
         if (rule.scope == Rule.Scope.ROUTINE) {
             return judgeRoutine(rule);
+        }
+        if (ClockRules.has(rule) || rule.scope == Rule.Scope.IDLE) {
+            return judgeTime(rule);
+        }
+        if (rule.scope == Rule.Scope.ALONE && !settings.alone()) {
+            return RuleResult.skipped(rule, "a killed run would leave locks with the longest lease in a shared store");
         }
         String undeclared = FeatureRules.undeclared(rule, this::guarantees);
         if (undeclared != null) {
@@ -143,16 +184,45 @@ final class Kit implements AutoCloseable {
         runner.playAll();
         tried += findings.tries(rule);
         Failure failure = findings.failure(rule);
+        if (failure == null && rule == Rule.R0_4) {
+            failure = runner.recurringException();
+        }
         if (failure != null) {
             return failed(failure, tried);
         }
-        if (rule == Rule.R0_4) {
-            String seen = findings.describeMissingResponses();
-            if (seen != null) {
-                return RuleResult.failed(rule, tried, seen);
-            }
+        String seen = rule == Rule.R0_4 ? findings.describeMissingResponses() : null;
+        if (seen == null && runsDedicatedTests()) {
+            seen = ExtraTrials.broken(rule, store, settings, guarantees());
+        }
+        if (seen != null) {
+            return RuleResult.failed(rule, tried, seen);
         }
         return tried == 0 ? RuleResult.skipped(rule, skipReason(rule)) : RuleResult.passed(rule, tried);
+    }
+
+    private boolean runsDedicatedTests() {
+        return !settings.clock().isVirtual() && settings.replay() == null;
+    }
+
+    /** Starts the idle time of rule 5.7 as early as possible, so that it passes during the other tests. */
+    private void startIdleTime() throws Exception {
+        if (idleNames == null && settings.asked().contains(Rule.R5_7) && runsDedicatedTests()) {
+            if (!guarantees().tokensSurvive().containsAll(guarantees().exclusionSurvives())) {
+                runner.playAll(); // The schedules inject faults that may reset the tokens.
+            }
+            idleNames = new IdleNames(store, settings, guarantees());
+        }
+    }
+
+    private RuleResult judgeTime(Rule rule) throws Exception {
+        if (!runsDedicatedTests()) {
+            return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
+        }
+        if (ClockRules.has(rule)) {
+            return ClockRules.judge(rule, store, settings, guarantees(), runner);
+        }
+        judgeRulesWithoutFaults();
+        return Objects.requireNonNull(idleNames).judge(findings, progress);
     }
 
     /** Scenarios lose single responses, which tests rule 7.6 only if the backend does not resend. */
@@ -208,36 +278,33 @@ final class Kit implements AutoCloseable {
     }
 
     private FaultRules faultRules() throws Exception {
-        if (faultRulesThrew != null) {
-            throw faultRulesThrew;
-        }
         FaultRules run = faultRules;
         if (run == null) {
-            List<Rule> others = settings.asked().stream()
-                    .filter(rule -> rule.scope != Rule.Scope.CLIENT
-                            && rule.scope != Rule.Scope.ROUTINE
-                            && !FaultRules.has(rule))
-                    .toList();
-            if (!others.isEmpty()) {
-                runner.playAll();
-                // Judge all other rules before injecting faults, whatever the order of the test methods.
-                progress.phase("single-rule tests", () -> {
-                    for (Rule rule : others) {
-                        judge(rule);
-                    }
-                });
+            // Judge all other rules before injecting faults, whatever the order of the test methods.
+            judgeRulesWithoutFaults();
+            if (settings.asked().contains(Rule.R5_7)) {
+                judge(Rule.R5_7);
             }
-            FaultRules begun = new FaultRules(store, settings, clients.guarantees(), findings, progress);
-            try {
-                progress.phase("store faults", begun::run);
-            } catch (Exception e) {
-                faultRulesThrew = e;
-                throw e;
-            }
-            run = begun;
+            run = new FaultRules(store, settings, clients.guarantees(), findings, progress);
+            progress.phase("store faults", run::run);
             faultRules = run;
         }
         return run;
+    }
+
+    private void judgeRulesWithoutFaults() throws Exception {
+        Set<Rule.Scope> later = EnumSet.of(Rule.Scope.CLIENT, Rule.Scope.ROUTINE, Rule.Scope.IDLE);
+        List<Rule> rules = settings.asked().stream()
+                .filter(rule -> !later.contains(rule.scope) && !FaultRules.has(rule) && !results.containsKey(rule))
+                .toList();
+        if (!rules.isEmpty()) {
+            runner.playAll();
+            progress.phase("single-rule tests", () -> {
+                for (Rule rule : rules) {
+                    judge(rule);
+                }
+            });
+        }
     }
 
     private String skipReason(Rule rule) {
@@ -258,13 +325,25 @@ final class Kit implements AutoCloseable {
                 + (settings.alone() ? " -Dmortise.tck.scale=4" : " again when they are less busy");
     }
 
-    private RuleResult failed(Failure failure, int tried) throws InterruptedException {
+    private RuleResult failed(Failure failure, int tried) throws Exception {
         Rule rule = failure.finding().rule();
+        // The time for shrinking is limited, and the most specific finding gets it first.
+        Rule first = firstCause().orElse(rule);
+        if (first != rule) {
+            judge(first);
+        }
         boolean shrinks = !failure.scenario().steps().isEmpty();
         if (shrinks) {
             progress.print("rule " + rule.number() + " is broken; searching for the shortest failing scenario");
         }
         Failure best = shrinker.shrink(failure);
+        if (store instanceof PlainStore) {
+            best = new Failure(
+                    best.scenario(),
+                    best.lease(),
+                    best.finding(),
+                    best.history().withoutReleaseResults());
+        }
         return RuleResult.failed(failure, best, tried, settings.seed());
     }
 

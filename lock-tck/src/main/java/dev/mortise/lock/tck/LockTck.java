@@ -103,7 +103,7 @@ public abstract class LockTck {
      * @param store the store under test; this method closes it
      * @param numbers rule numbers such as {@code 1.1}, or none for all rules. A rule of chapter 8 counts only if it is
      *     listed
-     * @return the failure message of each broken rule, keyed by rule number
+     * @return the failure message of each broken rule, keyed by rule number, the most specific first
      * @throws IllegalArgumentException if a rule number is unknown
      * @throws Exception if the store threw an exception that aborts the run
      */
@@ -126,12 +126,10 @@ public abstract class LockTck {
                         .tolerating(numbers.length == 0 ? RoutineRules.NUMBERS : Set.of()))) {
             for (Rule rule : rules) {
                 if (rule.scope != Rule.Scope.CLIENT) {
-                    RuleResult result = run.judge(rule);
-                    if (result.status() == RuleResult.Status.FAILED) {
-                        broken.put(rule.number(), result.message());
-                    }
+                    run.judge(rule);
                 }
             }
+            run.outcome().failures().forEach(each -> broken.put(each.rule().number(), each.message()));
             String title = store.about().getOrDefault("store", store.getClass().getSimpleName());
             report(run, title, "broken/" + title.replaceAll("[^A-Za-z0-9]+", "-"), started, began);
         }
@@ -153,15 +151,27 @@ public abstract class LockTck {
             // The rule gets no verdict, so the report shows the run as incomplete.
             throw new TestAbortedException("rule " + rule.number() + " is skipped: mortise.tck.short is set");
         }
+        if (run.isAborted() && !run.outcome().results().containsKey(rule)) {
+            throw new TestAbortedException("rule " + rule.number() + " is skipped: an exception has aborted the run");
+        }
         RuleResult result = run.judge(rule);
         switch (result.status()) {
-            case FAILED -> throw new AssertionError(result.message());
+            case FAILED -> throw new AssertionError(result.message() + startWith(run, rule));
             case SKIPPED ->
                 throw new TestAbortedException("rule " + rule.number() + " is skipped: " + result.message());
             case KNOWN ->
                 throw new TestAbortedException("rule " + rule.number() + " is a known failure: " + result.message());
             case PASSED -> {}
         }
+    }
+
+    /** JUnit lists failures in its own order, so each one names the failure to read first. */
+    private static String startWith(Kit run, Rule broken) {
+        return run.firstCause()
+                .filter(first -> first != broken)
+                .map(first -> System.lineSeparator() + "  start with rule " + first.number()
+                        + ", the most specific finding of this run")
+                .orElse("");
     }
 
     @Test
@@ -240,6 +250,11 @@ public abstract class LockTck {
     }
 
     @Test
+    final void rule_2_7_everyOwnerIsDistinct() throws Exception {
+        judge(Rule.R2_7);
+    }
+
+    @Test
     final void rule_3_1_claimEndsByItself() throws Exception {
         judge(Rule.R3_1);
     }
@@ -280,6 +295,21 @@ public abstract class LockTck {
     }
 
     @Test
+    final void rule_3_9_timeZonesDoNotMatter() throws Exception {
+        judge(Rule.R3_9);
+    }
+
+    @Test
+    final void rule_3_10_wallClocksDoNotMatter() throws Exception {
+        judge(Rule.R3_10);
+    }
+
+    @Test
+    final void rule_3_11_everyLeaseLengthWorks() throws Exception {
+        judge(Rule.R3_11);
+    }
+
+    @Test
     final void rule_4_1_zeroPatienceDoesNotWait() throws Exception {
         judge(Rule.R4_1);
     }
@@ -315,6 +345,16 @@ public abstract class LockTck {
     }
 
     @Test
+    final void rule_4_8_everyPatienceWorks() throws Exception {
+        judge(Rule.R4_8);
+    }
+
+    @Test
+    final void rule_4_9_waitersDoNotBlockHolders() throws Exception {
+        judge(Rule.R4_9);
+    }
+
+    @Test
     final void rule_5_1_tokensAreUnique() throws Exception {
         judge(Rule.R5_1);
     }
@@ -342,6 +382,11 @@ public abstract class LockTck {
     @Test
     final void rule_5_6_fencedResourceLosesNoUpdate() throws Exception {
         judge(Rule.R5_6);
+    }
+
+    @Test
+    final void rule_5_7_tokensOutliveIdleTime() throws Exception {
+        judge(Rule.R5_7);
     }
 
     @Test
@@ -382,6 +427,11 @@ public abstract class LockTck {
     @Test
     final void rule_6_8_holderIsToldByItsDeadline() throws Exception {
         judge(Rule.R6_8);
+    }
+
+    @Test
+    final void rule_6_9_oldClientRecoversAlone() throws Exception {
+        judge(Rule.R6_9);
     }
 
     @Test

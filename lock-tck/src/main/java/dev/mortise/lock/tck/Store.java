@@ -74,6 +74,14 @@ public interface Store extends AutoCloseable {
         return Optional.empty();
     }
 
+    /**
+     * Whether the store runs inside its clients, so that their wall clocks are its own. The kit then does not shift
+     * them (rule 3.10). It assumes the same of a client that has no TCP connection.
+     */
+    default boolean embedded() {
+        return false;
+    }
+
     /** The options for {@link #uri()}. The kit passes them to its client processes on standard input. */
     default Map<String, String> options() {
         return Map.of();

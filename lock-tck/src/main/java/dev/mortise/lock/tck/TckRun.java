@@ -5,6 +5,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.internal.model.Clock;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.report.Report;
 import dev.mortise.lock.tck.internal.report.RunRecord;
 import dev.mortise.lock.tck.internal.rules.RoutineRules;
@@ -17,15 +18,15 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,13 +35,18 @@ import org.jspecify.annotations.Nullable;
  * that need either. However the run ends, it releases all locks that it acquired in this JVM. If it ends early, the
  * locks of its client processes expire with their leases.
  *
+ * <p>The subject is a Mortise backend, given by its URI, or any other lock, given as a {@link PlainLock}.
+ *
  * <p>Configure and run it from one thread; interrupt that thread to end the run early.
  */
 public final class TckRun {
     private static final Pattern PREFIX = Pattern.compile("[A-Za-z0-9._~-]{1,24}");
 
+    /** The store's URI, or the title of a plain lock. */
     private final String uri;
+
     private final Map<String, String> options;
+    private final @Nullable Callable<PlainLock> plainLock;
     private String prefix = "tck-" + UUID.randomUUID().toString().substring(0, 8) + "-";
     private long seed = 1;
     private int scenarios = 120;
@@ -52,7 +58,8 @@ public final class TckRun {
     private String protects = "one file per lock";
     private Consumer<String> progress = line -> {};
 
-    private TckRun(String uri, Map<String, String> options) {
+    private TckRun(String uri, Map<String, String> options, @Nullable Callable<PlainLock> plainLock) {
+        this.plainLock = plainLock;
         this.uri = Objects.requireNonNull(uri, "uri");
         this.options = Map.copyOf(options);
     }
@@ -63,7 +70,20 @@ public final class TckRun {
      * @param options the backend's options, and {@code call-timeout}
      */
     public static TckRun of(String uri, Map<String, String> options) {
-        return new TckRun(uri, options);
+        return new TckRun(uri, options, null);
+    }
+
+    /**
+     * Creates a run for a lock that is not a Mortise backend, without connecting yet. It tests only the rules that apply
+     * to such a lock, and starts no client processes. For a few seconds it changes the JVM's default time zone and
+     * locale. The default seed is the system property {@code mortise.tck.seed}, or else 1.
+     *
+     * @param title the lock's name in the report
+     * @param connect opens a new client of the lock; called three times, and the kit closes the clients
+     */
+    public static TckRun of(String title, Callable<PlainLock> connect) {
+        return new TckRun(Objects.requireNonNull(title, "title"), Map.of(), Objects.requireNonNull(connect, "connect"))
+                .seed(Long.getLong("mortise.tck.seed", 1));
     }
 
     /**
@@ -151,7 +171,7 @@ public final class TckRun {
         return this;
     }
 
-    /** Sets a listener that receives one line per started phase and per checked rule, on the thread of the run. */
+    /** Sets a listener that receives one line per started phase, finding and checked rule, on the thread of the run. */
     public TckRun progress(Consumer<String> progress) {
         this.progress = progress;
         return this;
@@ -169,25 +189,25 @@ public final class TckRun {
     public Result run() throws InterruptedException, IOException {
         Instant started = Instant.now();
         long began = System.nanoTime();
-        LiveStore store = new LiveStore(uri, options, prefix, resource);
-        if (processes) {
-            store.protects = protects;
-        }
+        // A plain lock has longer leases, so its scenarios need more time to shrink.
+        Delays delays = new Delays(
+                Delays.DEFAULT.shortLease(), Delays.DEFAULT.longest().multipliedBy(plainLock == null ? 1 : 2));
+        Store store = open(delays);
+        List<Rule> rules = RunRecord.rulesOf(store);
         Settings settings = new Settings(
                 Clock.MACHINE,
-                Delays.DEFAULT,
+                delays,
                 seed,
                 scenarios,
                 prefix,
                 false,
-                EnumSet.allOf(Rule.class),
+                rules.stream()
+                        .filter(rule -> !(store instanceof PlainStore plain) || plain.tests(rule))
+                        .collect(Collectors.toSet()),
                 length,
                 replay,
-                processes,
+                processes && plainLock == null,
                 RoutineRules.NUMBERS);
-        List<Rule> rules = Stream.of(Rule.values())
-                .filter(rule -> rule.scope != Rule.Scope.CLIENT)
-                .toList();
         Kit kit = new Kit(store, settings, (line, judged) -> progress.accept(judged + "/" + rules.size() + " " + line));
         try (kit) {
             // This connects, so an unreachable store fails the run before any rule is tested.
@@ -195,20 +215,38 @@ public final class TckRun {
             for (Rule rule : rules) {
                 kit.judge(rule);
             }
-            store.awaitFree(kit.outcome().findings().processNames(), lease);
+            if (store instanceof LiveStore live) {
+                live.awaitFree(kit.outcome().findings().processNames(), lease);
+            }
         } catch (InterruptedException | RuntimeException e) {
             throw e;
         } catch (Exception e) {
             throw new IllegalStateException("the run was aborted by " + e, e);
         }
         Duration took = Duration.ofNanos(System.nanoTime() - began);
-        Report report =
-                new Report(kit.outcome(), "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took);
+        Report report = plainLock == null
+                ? new Report(kit.outcome(), "mortise tck " + store, "mortise tck " + store + " '--{}'", started, took)
+                : new Report(kit.outcome(), uri, "mvn test '-Dmortise.tck.{}'", started, took);
         Path to = folder;
         if (to != null) {
             report.write(to, "report");
         }
         return new Result(kit.outcome(), report.overview());
+    }
+
+    private Store open(Delays delays) throws InterruptedException {
+        if (plainLock == null) {
+            LiveStore store = new LiveStore(uri, options, prefix, resource);
+            store.protects = processes ? protects : "";
+            return store;
+        }
+        try {
+            return new PlainStore(uri, plainLock, prefix, delays.longest());
+        } catch (InterruptedException | RuntimeException e) {
+            throw e;
+        } catch (Exception e) {
+            throw new LockStoreException(uri, "connect: " + e, "check the lock and its adapter", false, e);
+        }
     }
 
     /** What a run found. Immutable. */
@@ -223,11 +261,12 @@ public final class TckRun {
 
         private Result(RunRecord outcome, List<String> overview) {
             this.overview = overview;
+            outcome.failures().forEach(each -> broken.put(each.rule().number(), each.message()));
             for (RuleResult each : outcome.results().values()) {
                 String number = each.rule().number();
                 switch (each.status()) {
                     case PASSED -> held.add(number);
-                    case FAILED -> broken.put(number, each.message());
+                    case FAILED -> {}
                     case KNOWN -> knownFailures.put(number, each.message());
                     case SKIPPED -> notTested.put(number, each.message());
                 }
@@ -247,7 +286,7 @@ public final class TckRun {
             return Collections.unmodifiableList(held);
         }
 
-        /** The multi-line failure message of each broken rule, keyed by rule number. */
+        /** The multi-line failure message of each broken rule, keyed by rule number, the most specific first. */
         public Map<String, String> broken() {
             return Collections.unmodifiableMap(broken);
         }

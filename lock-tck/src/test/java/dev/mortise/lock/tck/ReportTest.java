@@ -7,7 +7,10 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.spi.Consistency;
+import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.Event.Op;
@@ -15,11 +18,13 @@ import dev.mortise.lock.tck.internal.model.Event.Outcome;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.report.Report;
+import dev.mortise.lock.tck.internal.report.RunRecord;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
 import dev.mortise.lock.tck.internal.rules.FaultRules;
 import dev.mortise.lock.tck.internal.rules.FeatureRules;
 import dev.mortise.lock.tck.internal.rules.Findings;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.tck.internal.rules.RuleResult;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.nio.file.Files;
@@ -27,6 +32,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -278,8 +284,55 @@ class ReportTest {
                             "none, because a rule is broken",
                             "client crash (no client process was killed)",
                             "<h2>Store</h2>")
-                    .contains("<td>does not survive</td>", "<td>not tested: ")
-                    .doesNotContain("has no Faults", "&#8211;");
+                    .contains("<td>is not declared to survive</td>", "<td>not tested: ")
+                    .doesNotContain("does not survive", "has no Faults", "&#8211;");
+        }
+    }
+
+    @Test
+    void levelIsVerifiedOnlyByInjectingItsEvents() throws Exception {
+        try (Kit kit = run(null)) {
+            StoreEvent[] all = StoreEvent.values();
+            Guarantees consensus = Guarantees.builder(Consistency.CONSENSUS)
+                    .exclusionSurvives(all)
+                    .tokensSurvive(all)
+                    .leases(Duration.ofMillis(10), Duration.ofDays(1), Duration.ofMillis(1))
+                    .freedWithin(lease -> lease)
+                    .build();
+            RunRecord run = kit.outcome();
+            Map<Rule, RuleResult> results = new EnumMap<>(run.results());
+            List.of(Rule.R6_2, Rule.R6_3).forEach(rule -> results.put(rule, RuleResult.passed(rule, 1)));
+            RunRecord record = new RunRecord(
+                    run.store(), run.settings(), consensus, run.deployment(), run.findings(), results, Map.of(), null);
+
+            run.findings().addFault(Fault.MINORITY_KILLED);
+            Report partial = new Report(record, "", "", Instant.EPOCH, Duration.ZERO);
+            assertThat(partial.overview())
+                    .contains("stakes: HIGH (declared consistency CONSENSUS) is not verified, because this run has not"
+                            + " shown that locks survive failover");
+            assertThat(partial.json()).contains("\"verifiedStakes\": \"LOW\"");
+
+            run.findings().addFault(Fault.LEADER_KILLED);
+            Report whole = new Report(record, "", "", Instant.EPOCH, Duration.ZERO);
+            assertThat(whole.overview()).contains("stakes: up to HIGH (declared consistency CONSENSUS)");
+            assertThat(whole.json()).contains("\"verifiedStakes\": \"HIGH\"");
+        }
+    }
+
+    @Test
+    void onlyObservedHarmIsReportedAsNotSurvived() throws Exception {
+        try (Kit kit = run(null)) {
+            kit.outcome().findings().addShown(new Findings.Shown(Fault.DATA_LOST, "", true, false, new History()));
+            assertThat(report(kit).overview())
+                    .filteredOn(line -> line.contains("does not survive"))
+                    .containsExactly("exclusion: does not survive restart without data");
+        }
+    }
+
+    @Test
+    void causeComesBeforeItsEffects() throws Exception {
+        try (Kit kit = run(Wrong.RELEASE_IGNORES_OWNER)) {
+            assertThat(report(kit).json()).containsPattern("\"broken\": \\[\\s*\"2.1\",[^]]*\"1.1\"");
         }
     }
 
@@ -317,6 +370,7 @@ class ReportTest {
                             "warnings",
                             "serverVersion",
                             "stakes",
+                            "verifiedStakes",
                             "rulesNotTested",
                             "eventsNotTested",
                             "store",

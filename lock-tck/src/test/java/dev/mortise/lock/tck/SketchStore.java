@@ -55,7 +55,10 @@ final class SketchStore implements Store, Faults {
     private volatile @Nullable AtomicBoolean lose;
     private final Set<String> held = new HashSet<>();
 
-    /** The arrival time of the current request if the bug evaluates it at that time; otherwise 0. */
+    /** Whether the store's clock is fixed when a request arrives, as in some correct stores. */
+    boolean judgesAtArrival;
+
+    /** The arrival time of the current request if the store evaluates it at that time; otherwise 0. */
     private long arrival;
 
     private int clients;
@@ -93,6 +96,7 @@ final class SketchStore implements Store, Faults {
         this.clock = clock;
         this.wrong = wrong;
         this.lag = lag.toNanos();
+        judgesAtArrival = wrong == Wrong.LEASE_FROM_THE_ARRIVAL;
         servers = new SketchServers(this, wrong);
         at(0);
     }
@@ -204,7 +208,7 @@ final class SketchStore implements Store, Faults {
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
-        arrival = is(Wrong.CLOCK_OF_THE_ARRIVAL) ? arrivedAt : 0;
+        arrival = judgesAtArrival || is(Wrong.DECIDES_BEFORE_THE_WAIT) ? arrivedAt : 0;
     }
 
     private String key(String name) {
@@ -252,7 +256,7 @@ final class SketchStore implements Store, Faults {
         if (is(Wrong.ENDS_TWICE_AS_LATE)) {
             kept = 2 * row.lease;
         }
-        row.end = now() + kept;
+        row.end = (arrival == 0 ? now() : arrival) + kept;
         if (row.token == 0) {
             row.token = next(row);
         }
@@ -393,6 +397,11 @@ final class SketchStore implements Store, Faults {
             if (is(Wrong.CHECK_THEN_ACT)) {
                 return checkThenAct(claim, sent);
             }
+            if (is(Wrong.DECIDES_BEFORE_THE_WAIT) && isHeldUpAndExpired(claim)) {
+                call(List.of(claim.name()), () -> true);
+                TimeUnit.MILLISECONDS.sleep(5); // Let the requests that arrived earlier execute first.
+                return call(List.of(), () -> take(claim, sent));
+            }
             Attempt attempt;
             try {
                 attempt = call(List.of(claim.name()), () -> acquireNow(claim, patience, sent));
@@ -405,11 +414,19 @@ final class SketchStore implements Store, Faults {
                 }
                 throw e;
             }
-            if (is(Wrong.SINCE_FROM_REPLY) && attempt.grant().isPresent()) {
+            if ((is(Wrong.SINCE_FROM_REPLY) || is(Wrong.LEASE_FROM_THE_ARRIVAL))
+                    && attempt.grant().isPresent()) {
                 Grant grant = attempt.grant().get();
                 return Attempt.granted(claim.granted(grant.lease(), grant.token(), clock.now()));
             }
             return attempt;
+        }
+
+        private boolean isHeldUpAndExpired(Claim claim) {
+            synchronized (SketchStore.this) {
+                Row row = rows.get(claim.name());
+                return held.contains(claim.name()) && row != null && now() - row.end >= 0;
+            }
         }
 
         /** Resends an acquire, like a driver whose automatic retries are enabled. */

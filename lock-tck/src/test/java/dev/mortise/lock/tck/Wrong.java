@@ -57,7 +57,8 @@ enum Wrong {
     CARRIER_AGED(Rule.R3_5, "grants a full lease from now on an older shared session"),
     ALL_OR_NOTHING(Rule.R3_6, "reports a whole batch as ended if one grant has ended"),
     RENEW_DOES_NOTHING(Rule.R3_7, "checks that a claim is live, but does not extend it"),
-    CLOCK_OF_THE_ARRIVAL(Rule.R3_8, "evaluates a delayed request at its arrival time"),
+    LEASE_FROM_THE_ARRIVAL(Rule.R3_8, "starts a delayed request's lease at its arrival, but reports a later since"),
+    DECIDES_BEFORE_THE_WAIT(Rule.R3_8, "takes a lock that was free before its request waited, without checking again"),
     HOLDS_NOTHING_UP(Rule.R3_8, "a test's Store whose holdUp lets requests through"),
 
     ZERO_WAITS(Rule.R4_1, "waits for a release with zero patience"),
@@ -157,7 +158,7 @@ enum Wrong {
     CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
     /** The bugs that need real time to be detected, because they need threads or a whole run's statistics. */
-    private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE);
+    private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE, DECIDES_BEFORE_THE_WAIT);
 
     final Rule rule;
     final String what;

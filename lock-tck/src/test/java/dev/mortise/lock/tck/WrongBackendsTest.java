@@ -1,9 +1,11 @@
 package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.entry;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.internal.model.Causes;
 import dev.mortise.lock.tck.internal.model.Checker;
 import dev.mortise.lock.tck.internal.model.Checker.Verdict;
 import dev.mortise.lock.tck.internal.model.Clock;
@@ -24,8 +26,10 @@ import dev.mortise.lock.tck.internal.scenario.Shrinker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -34,6 +38,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each backend in {@link Wrong} must be detected by its own rule; other rules do not count. */
 @RealTime
@@ -47,6 +52,7 @@ class WrongBackendsTest {
             .toList();
 
     private static final Duration LEASE = Duration.ofSeconds(1);
+    private static final Duration LAG = Duration.ofMillis(3);
 
     private static final WrongTable<Wrong> TABLE = new WrongTable<>("wrong-backends.md");
 
@@ -54,8 +60,17 @@ class WrongBackendsTest {
     private static final Delays DELAYS = new Delays(Duration.ofMillis(60), Duration.ofMillis(700));
 
     static Verdict judge(Wrong wrong, Scenario scenario) {
+        return check(play(wrong, false, scenario));
+    }
+
+    private static Verdict check(History history) {
+        return Checker.check(history, lease -> lease + LAG.toNanos(), false);
+    }
+
+    private static History play(Wrong wrong, boolean judgesAtArrival, Scenario scenario) {
         VirtualClock clock = new VirtualClock();
-        SketchStore store = new SketchStore(clock, wrong, Duration.ofMillis(3));
+        SketchStore store = new SketchStore(clock, wrong, LAG);
+        store.judgesAtArrival |= judgesAtArrival;
         List<LockBackend> clients = new ArrayList<>();
         for (int i = 0; i < Scenario.CLIENTS; i++) {
             clients.add(store.connect());
@@ -64,25 +79,19 @@ class WrongBackendsTest {
                 ? () -> new WrongResource(true, true)
                 : wrong == Wrong.READS_NOT_FENCED ? () -> new WrongResource(true, false) : Resource::new;
         try {
-            History history = new RawPlayer(clients, store, clock, LEASE, "n-", store, null, resource).play(scenario);
-            return Checker.check(
-                    history,
-                    lease -> clients.get(0)
-                            .guarantees()
-                            .freedWithin(Duration.ofNanos(lease))
-                            .toNanos(),
-                    false);
+            return new RawPlayer(clients, store, clock, LEASE, "n-", store, null, resource).play(scenario);
         } catch (InterruptedException e) {
             throw new AssertionError(e);
         }
     }
 
     /** A correct backend breaks no rule in the scenarios that find the wrong ones. */
-    @Test
-    void correctBackendBreaksNoRule() {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void correctBackendBreaksNoRule(boolean judgesAtArrival) {
         assertThat(SCENARIOS).filteredOn(Scenario::isGenerated).hasSize(120);
         for (Scenario scenario : SCENARIOS) {
-            Verdict verdict = judge(null, scenario);
+            Verdict verdict = check(play(null, judgesAtArrival, scenario));
             assertThat(verdict.findings())
                     .as(scenario.origin() + ": " + scenario.text())
                     .isEmpty();
@@ -161,7 +170,40 @@ class WrongBackendsTest {
         for (Wrong wrong : Wrong.values()) {
             rules.remove(wrong.rule);
         }
+        for (RedisBug bug : RedisBug.values()) {
+            rules.removeIf(rule -> rule.number().equals(bug.rule));
+        }
         assertThat(rules).isEmpty();
+    }
+
+    /** The rule that a report puts first is the one whose hint names the bug. */
+    @Test
+    void mostSpecificFindingComesFirst() {
+        Map<Wrong, Rule> misled = new EnumMap<>(Wrong.class);
+        for (Wrong wrong : Wrong.values()) {
+            if (wrong.isFoundByScenarios()) {
+                Causes causes = new Causes();
+                for (Scenario scenario : SCENARIOS) {
+                    History history = play(wrong, false, scenario);
+                    causes.add(history, check(history), WrongBackendsTest::check);
+                }
+                causes.first(rule -> true)
+                        .filter(first -> first != wrong.rule)
+                        .ifPresent(first -> misled.put(wrong, first));
+            }
+        }
+        // These bugs break a neighbouring rule just as often, or in the same call.
+        assertThat(misled)
+                .containsOnly(
+                        entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R1_3),
+                        entry(Wrong.RELEASE_UNSEEN, Rule.R3_1),
+                        entry(Wrong.RENEW_SEES_ANY, Rule.R2_2),
+                        entry(Wrong.RELEASE_ALWAYS_TRUE, Rule.R2_1),
+                        entry(Wrong.RELEASE_ONCE, Rule.R0_4),
+                        entry(Wrong.LEASE_FROM_THE_ARRIVAL, Rule.R3_3),
+                        entry(Wrong.TOKEN_CONSTANT, Rule.R5_2),
+                        entry(Wrong.TOKEN_BEFORE_LOCK, Rule.R5_5),
+                        entry(Wrong.TOKEN_SHARED, Rule.R5_5));
     }
 
     /** Checks tokens on writes only, or not at all. */

@@ -82,11 +82,6 @@ final class CheckContext {
         }
     }
 
-    String describeHeldUpRequest(ClaimState claim, Event e) {
-        return "at least " + ms(earliestExecution(e) - claim.possibleEnd)
-                + " after the latest expiry of its lease, which passed while the request waited in the store";
-    }
-
     static String ms(long nanos) {
         return String.format(Locale.ROOT, "%.3f ms", nanos / 1e6);
     }

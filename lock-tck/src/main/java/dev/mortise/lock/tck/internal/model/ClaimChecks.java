@@ -39,7 +39,9 @@ final class ClaimChecks {
                 case FOREIGN_RELEASE -> {
                     context.tried(Rule.R2_1);
                     if (e.outcome() == Outcome.DONE) {
-                        context.report(Rule.R2_1, "a release by an owner that never acquired the lock returned true");
+                        context.report(
+                                mayHaveHolder(e) ? Rule.R2_1 : Rule.R2_5,
+                                "a release by an owner that never acquired the lock returned true");
                     }
                 }
                 case FOREIGN_RENEW -> {
@@ -117,6 +119,7 @@ final class ClaimChecks {
         claim.claimEnd = e.deadline();
         claim.firstDeadline = e.deadline();
         claim.possibleEnd = latestEnd(e);
+        claim.heldUp = context.earliestExecution(e) > e.invoked();
         checkSince(e);
     }
 
@@ -138,9 +141,12 @@ final class ClaimChecks {
 
     private void extend(ClaimState claim, Event e) {
         claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
-        if (e.returned() < claim.claimEnd) {
+        // The store may evaluate a blocked request at its arrival, but must then keep the lease that it reports.
+        boolean heldUp = context.earliestExecution(e) > e.invoked();
+        if ((heldUp ? e.invoked() : e.returned()) < claim.claimEnd) {
             claim.claimEnd = Math.max(claim.claimEnd, e.deadline());
             claim.renewed = true;
+            claim.heldUp = heldUp;
         }
         checkSince(e);
     }
@@ -254,11 +260,6 @@ final class ClaimChecks {
                     Rule.R2_6, claim, e, ms(e.invoked() - claim.possibleEnd) + " after the latest expiry of its lease");
         } else if (context.endedMeanwhile(claim, e)) {
             context.countHeldUpRequest(claim, e);
-            if (e.outcome() == Outcome.DONE) {
-                context.report(
-                        Rule.R3_8,
-                        "a renewal of " + claim + " was reported as live " + context.describeHeldUpRequest(claim, e));
-            }
         }
     }
 
@@ -277,20 +278,18 @@ final class ClaimChecks {
         boolean over = claim.endedAt <= e.invoked() || claim.possibleEnd < e.invoked() || claim.end == End.REFUSED;
         if (over) {
             context.tried(claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
+            if (mayHaveHolder(e)) {
+                context.tried(Rule.R2_1);
+            }
         }
         if (e.outcome() == Outcome.DONE && over) {
             context.report(
-                    claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5,
+                    claim.end == End.ADOPTED ? Rule.R7_4 : mayHaveHolder(e) ? Rule.R2_1 : Rule.R2_5,
                     "a release of " + claim + " returned true, although the claim had already ended"
                             + (claim.end == End.REFUSED ? ": its acquire was refused" : ""));
         }
         if (!over && context.endedMeanwhile(claim, e)) {
             context.countHeldUpRequest(claim, e);
-            if (e.outcome() == Outcome.DONE) {
-                context.report(
-                        Rule.R3_8,
-                        "a release of " + claim + " returned true " + context.describeHeldUpRequest(claim, e));
-            }
         }
         boolean live = claim.granted && claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
         if (live) {
@@ -312,6 +311,12 @@ final class ClaimChecks {
                 claim.possibleEnd = Math.min(claim.possibleEnd, e.returned());
             }
         }
+    }
+
+    /** Whether a release by another owner could have ended a claim. */
+    private boolean mayHaveHolder(Event release) {
+        return context.byName.getOrDefault(release.name(), List.of()).stream()
+                .anyMatch(other -> other.first.attempt() != release.attempt() && other.possibleEnd > release.invoked());
     }
 
     private void evicted(Event e) {
@@ -355,11 +360,10 @@ final class ClaimChecks {
                 } else if (over) {
                     context.tried(Rule.R7_5);
                     context.report(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
-                } else if (endedMeanwhile) {
-                    context.countHeldUpRequest(former, e);
-                    context.report(
-                            Rule.R3_8, "an heir adopted " + former + " " + context.describeHeldUpRequest(former, e));
                 } else {
+                    if (endedMeanwhile) {
+                        context.countHeldUpRequest(former, e);
+                    }
                     context.tried(Rule.R7_1);
                     if (e.token() <= former.token) {
                         context.report(Rule.R7_1, "the heir of " + former + " got token " + e.token());

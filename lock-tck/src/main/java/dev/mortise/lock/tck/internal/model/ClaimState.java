@@ -31,6 +31,10 @@ final class ClaimState {
     boolean unanswered;
     long answered;
     boolean renewed;
+
+    /** Whether the request that last started the lease had waited in the store. */
+    boolean heldUp;
+
     End end = End.LEASE;
     /** When a call returned that ended the claim for good. A later response that reports it as live is wrong. */
     long endedAt = Long.MAX_VALUE;
@@ -62,6 +66,7 @@ final class ClaimState {
 
     @Override
     public String toString() {
-        return "#" + first.attempt() + " of client " + first.client() + " (token " + token + ")";
+        return "#" + first.attempt() + " of client " + first.client()
+                + (token == Event.NO_TOKEN ? "" : " (token " + token + ")");
     }
 }

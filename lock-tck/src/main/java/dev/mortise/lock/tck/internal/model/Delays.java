@@ -8,9 +8,16 @@ import java.time.Duration;
  *
  * @param shortLease the lease of scenarios, which wait for it to expire
  * @param longest the timeout for anything that must eventually happen; it detects hangs and does not measure speed
+ * @param idle the least time for which rule 5.7 leaves a name idle
  */
-public record Delays(Duration shortLease, Duration longest) {
-    public static final Delays DEFAULT = new Delays(scaled(300), scaled(10_000));
+public record Delays(Duration shortLease, Duration longest, Duration idle) {
+    public static final Delays DEFAULT =
+            new Delays(scaled(300), scaled(10_000), Duration.ofSeconds(Long.getLong("mortise.tck.idle", 65)));
+
+    /** Leaves names idle only for as long as the other tests take. */
+    public Delays(Duration shortLease, Duration longest) {
+        this(shortLease, longest, Duration.ZERO);
+    }
 
     private static Duration scaled(long millis) {
         return Duration.ofMillis((long) (millis * Double.parseDouble(System.getProperty("mortise.tck.scale", "1"))));

@@ -29,6 +29,9 @@ public record Event(
         long late,
         int batch,
         long value) {
+    /** The token of every grant of a lock that has no tokens. It is never shown. */
+    public static final long NO_TOKEN = Long.MAX_VALUE;
+
     public enum Op {
         ACQUIRE,
         AGAIN,

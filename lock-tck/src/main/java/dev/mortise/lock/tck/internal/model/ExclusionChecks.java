@@ -32,8 +32,10 @@ final class ExclusionChecks {
                             claim + " was granted " + ms(last.claimEnd - claim.claimStart) + " before the deadline of "
                                     + last);
                     Rule cause = cause(last, claim.first.invoked(), false);
-                    // Also report the rule that explains why the earlier claim ended too soon.
-                    if (cause != Rule.R3_2 && context.faults.isEmpty()) {
+                    // Also report the rule that explains why the earlier claim ended too soon. An overlap at the start
+                    // of a lease does not suggest an early expiry.
+                    boolean atStart = claim.claimStart - last.claimStart < last.first.lease() / 4;
+                    if (!(cause == Rule.R3_2 && atStart) && context.faults.isEmpty()) {
                         context.report(cause, claim + " was granted while " + last + " was live");
                     }
                 }
@@ -81,6 +83,9 @@ final class ExclusionChecks {
         }
         if (context.anyBetween(from, at, done.and(on(claim, Op.ADOPT)).and(e -> e.outcome() == Outcome.REFUSED))) {
             return Rule.R7_3;
+        }
+        if (claim.heldUp) {
+            return Rule.R3_8;
         }
         if (inBatch) {
             return Rule.R3_6;

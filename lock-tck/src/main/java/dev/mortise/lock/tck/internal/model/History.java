@@ -6,6 +6,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.Predicate;
 
 /** The timed calls of one scenario, with the exceptions and violations observed while it ran. Thread-safe. */
 public final class History {
@@ -51,6 +52,33 @@ public final class History {
         List<Event> sorted = new ArrayList<>(events);
         sorted.sort(Comparator.comparingLong(Event::invoked).thenComparingLong(Event::returned));
         return sorted;
+    }
+
+    /** Returns a history of the matching events and the faults, without exceptions and direct findings. */
+    public History only(Predicate<Event> which) {
+        History part = new History();
+        events().stream().filter(e -> e.op() == Event.Op.FAULT || which.test(e)).forEach(part::add);
+        return part;
+    }
+
+    /** Returns a history in which each acknowledged release is shown as done, for a lock whose unlock has no result. */
+    public History withoutReleaseResults() {
+        History shown = new History();
+        for (Event e : events()) {
+            boolean refused = e.op() == Event.Op.RELEASE && e.outcome() == Event.Outcome.REFUSED;
+            shown.add(
+                    refused
+                            ? Event.of(
+                                    e.client(),
+                                    e.attempt(),
+                                    e.name(),
+                                    e.op(),
+                                    Event.Outcome.DONE,
+                                    e.invoked(),
+                                    e.returned())
+                            : e);
+        }
+        return shown;
     }
 
     synchronized List<String> failures() {
@@ -101,8 +129,8 @@ public final class History {
                             + (grant
                                     ? String.format(
                                             Locale.ROOT,
-                                            ": token %d, from %.3f to %.3f",
-                                            e.token(),
+                                            ": %sfrom %.3f to %.3f",
+                                            e.token() == Event.NO_TOKEN ? "" : "token " + e.token() + ", ",
                                             (e.since() - start) / 1e6,
                                             (e.since() + e.lease() - start) / 1e6)
                                     : "")));

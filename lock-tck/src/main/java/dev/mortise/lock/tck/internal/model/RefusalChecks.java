@@ -78,15 +78,15 @@ final class RefusalChecks {
                 continue;
             }
             @Nullable ClaimState excuse = null;
-            @Nullable ClaimState endedMeanwhile = null;
             ClaimState latest = null;
             for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
                 if (claim.first.attempt() == e.attempt() || claim.first.invoked() > e.returned()) {
                     continue;
                 }
                 if (context.endedMeanwhile(claim, e)) {
-                    endedMeanwhile = claim;
-                } else if (claim.possibleEnd >= e.invoked()) {
+                    context.countHeldUpRequest(claim, e);
+                }
+                if (claim.possibleEnd >= e.invoked()) {
                     excuse = claim;
                 } else if (latest == null
                         || (claim.end != End.REFUSED && claim.possibleEnd > latest.possibleEnd)
@@ -95,16 +95,7 @@ final class RefusalChecks {
                 }
             }
             context.tried(Rule.R1_2);
-            if (excuse == null && quarantines && isQuarantined(e)) {
-                continue;
-            }
-            if (excuse == null && endedMeanwhile != null) {
-                context.countHeldUpRequest(endedMeanwhile, e);
-                context.report(
-                        Rule.R3_8,
-                        refused(e) + ": " + endedMeanwhile + " had expired, and the request executed "
-                                + context.describeHeldUpRequest(endedMeanwhile, e));
-            } else if (excuse == null) {
+            if (excuse == null && !(quarantines && isQuarantined(e))) {
                 reportUnexcusedRefusal(e, latest);
             }
         }

@@ -7,11 +7,12 @@ package dev.mortise.lock.tck.internal.model;
 public enum Rule {
     R0_1(
             "guarantees() MUST return the same, consistent declaration on every call: the shortest lease is no"
-                    + " longer than the longest, and freedWithin(lease) is no shorter than the lease.",
-            "A client reads the declaration once, when it is built, and rejects requests that it does not cover.",
+                    + " longer than the longest, freedWithin(lease) is no shorter than the lease, and QUORUM and"
+                    + " CONSENSUS come with the events that they require.",
+            "A client reads the declaration once, and users choose a store by its consistency level.",
             Scope.ALWAYS,
             "Is the result a constant? Does freedWithin include the time that the store takes to notice an expired"
-                    + " lease?"),
+                    + " lease? Does the store survive the events of its level?"),
     R0_2(
             "outlivesClient MUST be accurate: if it is declared, a claim stays live after its client closes, until"
                     + " its lease ends; if not, adopt throws IllegalStateException.",
@@ -66,7 +67,8 @@ public enum Rule {
             "release MUST end only the claim of its own owner.",
             "A late cleanup would otherwise free the current holder's lock.",
             Scope.ALWAYS,
-            "Does the delete or update check the owner, in the same atomic step?"),
+            "Does the delete or update check the owner, in the same atomic step? Does release return whether it"
+                    + " changed anything?"),
     R2_2(
             "renew MUST NOT extend a claim, or report it as live, for an owner that does not hold it.",
             "A replaced holder would keep relying on its lease, or keep another owner's lease alive.",
@@ -81,8 +83,8 @@ public enum Rule {
             "After release returns, the lock MUST be free.",
             "The next waiter is notified at that moment.",
             Scope.ALWAYS,
-            "Does release return before the store has applied it? Does it leave something that acquire treats as a"
-                    + " holder?"),
+            "Does release return before the store has applied it, even on an interrupted thread? Does it leave"
+                    + " something that acquire treats as a holder?"),
     R2_5(
             "release MUST be idempotent, and MUST return true only if this call ended a live grant.",
             "A release is retried until it is acknowledged. A result of false tells the holder that its lease was"
@@ -95,6 +97,12 @@ public enum Rule {
                     + " since.",
             Scope.ALWAYS,
             "Does renew create a missing record (an upsert, a SET without XX)? Does it check the expiry time?"),
+    R2_7(
+            "Every owner id of up to 128 printable ASCII characters MUST be usable, and differ from every other.",
+            "An owner id starts with the user's label, so two ids may differ only at the end.",
+            Scope.ALWAYS,
+            "Is the owner's column long enough, and compared as bytes? Is the id split at a separator, or used as a"
+                    + " pattern?"),
     R3_1(
             "A claim that is neither renewed nor released MUST expire within freedWithin(lease).",
             "Holders crash. If quarantines is declared, the lock may then stay unavailable for that long again, from"
@@ -135,12 +143,30 @@ public enum Rule {
             Scope.ALWAYS,
             "Does renew write the new expiry? Does it count from the store's clock?"),
     R3_8(
-            "A request that waits in the store MUST be evaluated at the time when it executes, not the time when it"
-                    + " arrived.",
-            "A lease that expired during the wait would otherwise be revived, be adopted, or block the next caller.",
+            "A request that waits in the store MUST NOT give the lock a second holder, or give a holder less time"
+                    + " than its grant states.",
+            "A lease can expire while a request waits for a row or a lock.",
             Scope.HOLD_UP,
-            "Is the clock read after the lock or row is obtained? A transaction's now() and a timestamp sent by the"
-                    + " client are older."),
+            "Is a condition that was read before the wait checked again in the write? Is since read before the"
+                    + " store reads its clock?"),
+    R3_9(
+            "Locks MUST NOT depend on the time zone or locale of any client.",
+            "The servers of one application often differ in both.",
+            Scope.ZONES,
+            "Is a local time stored or compared? Is a number formatted, or text converted to another case, in the"
+                    + " default locale?"),
+    R3_10(
+            "Leases and tokens MUST NOT depend on the wall clock of any client.",
+            "One machine with a wrong clock would take locks from their holders, or block them for hours.",
+            Scope.CLOCKS,
+            "Is the lease sent as a length, and added to the store's own clock? Is a token or a comparison based"
+                    + " on currentTimeMillis()?"),
+    R3_11(
+            "Every lease length from the shortest to the longest declared MUST work.",
+            "A lease that overflows ends at once, while its holder relies on it.",
+            Scope.ALONE,
+            "Is the lease cast to an int, in any unit? Does a short lease round to zero, and does zero mean no"
+                    + " expiry?"),
     R4_1(
             "With zero patience, acquire MUST NOT wait for a release.",
             "Applications call tryAcquire() on paths that cannot wait.",
@@ -155,7 +181,8 @@ public enum Rule {
             "A waiter MUST get a lock that becomes free while it waits.",
             "After a lost wake-up, the waiter sleeps until its patience runs out.",
             Scope.ALWAYS,
-            "Is the lock checked again after the watch or subscription is in place?"),
+            "Is the lock checked again after the watch or subscription is in place? Do the waiters of one client"
+                    + " share a listener?"),
     R4_4(
             "A refused acquire MUST leave nothing of its owner in the store, queued or live.",
             "A leftover entry takes the lock later, with no caller to use it.",
@@ -177,6 +204,16 @@ public enum Rule {
             "The waiter sleeps for that long.",
             Scope.ALWAYS,
             "Are the units right? Is the remaining time that of the holder's lease?"),
+    R4_8(
+            "Every patience from one nanosecond to Long.MAX_VALUE nanoseconds MUST work.",
+            "The client passes what is left of the caller's patience, which can be tiny or unlimited.",
+            Scope.ALWAYS,
+            "Does a short patience round to zero, and does zero mean no limit? Does a long one overflow?"),
+    R4_9(
+            "Waiting acquires MUST NOT block the renewals and releases of their client.",
+            "The client would lose the locks that it holds whenever many of its threads wait.",
+            Scope.ALWAYS,
+            "Does each waiter keep a connection or thread of a pool that renew and release need too?"),
     R5_1(
             "A token MUST be issued to only one grant of a name.",
             "The resource cannot distinguish two holders with the same token.",
@@ -187,7 +224,8 @@ public enum Rule {
                     + " was sent.",
             "The resource rejects the smaller token, and must not reject the newer holder.",
             Scope.ALWAYS,
-            "Is there one counter per name, or one per client or owner? Is the token a random number or a timestamp?"),
+            "Is there one counter per name, or one per client or owner? Is the token a random number or a timestamp?"
+                    + " Are counters compared as text?"),
     R5_3(
             "Successive holders MUST have increasing tokens, in the order in which they hold the lock.",
             "The resource orders holders by token.",
@@ -209,6 +247,11 @@ public enum Rule {
             "This is the purpose of fencing tokens.",
             Scope.ALWAYS,
             "See 5.1 to 5.5. If you supply the resource, does it also check reads?"),
+    R5_7(
+            "Tokens MUST keep increasing after a name has been idle for a long time.",
+            "The resource remembers the largest token for ever.",
+            Scope.IDLE,
+            "Does the counter have an expiry, or does a cleanup delete it? Continue from the store's clock if so."),
     R6_1(
             "Every event that the backend declares it survives MUST be one that the test's Store can cause.",
             "An untested guarantee cannot be trusted.",
@@ -260,6 +303,12 @@ public enum Rule {
             "The holder stops at its deadline. A renewal without a response guarantees nothing.",
             Scope.EVENTS,
             "What does renew return when the store does not respond? When is since read?"),
+    R6_9(
+            "After a restart or failover, a client that was connected before it MUST recover without the help of a"
+                    + " new client.",
+            "In production, nothing connects anew after a server restarts.",
+            Scope.EVENTS,
+            "Is a script, statement or table set up only at connect? Does each operation restore what it needs?"),
     R7_1(
             "adopt MUST transfer a live claim's lock to the heir, with a larger token.",
             "The token distinguishes the heir's writes from the former owner's late writes.",
@@ -519,6 +568,10 @@ public enum Rule {
         ALWAYS("always"),
         FAULTS("always; tested if the Store has Faults"),
         HOLD_UP("always; tested if the Store has Faults with holdUp"),
+        ALONE("always; tested unless the store is shared"),
+        ZONES("always; tested with client processes, or else in the test's JVM"),
+        CLOCKS("unless the store is embedded; tested with client processes, if faketime is installed"),
+        IDLE("always; tested for the idle time that the report states"),
         OUTLIVES_CLIENT("outlivesClient"),
         ADOPTIONS("outlivesClient; tested if the Store has Faults"),
         EXCLUSION_SURVIVES("exclusionSurvives; tested for the events that the Store's Faults can cause"),

@@ -132,16 +132,7 @@ public class ClientProcess {
         Map<String, String> options =
                 new HashMap<>(Map.of("lease", lease / 1_000_000 + "ms", "call-timeout", lease / 4_000_000 + "ms"));
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        String uri = "";
-        for (String line = in.readLine(); line != null && !line.isEmpty(); line = in.readLine()) {
-            String text = new String(Base64.getDecoder().decode(line), StandardCharsets.UTF_8);
-            int equals = text.indexOf('=');
-            if (uri.isEmpty()) {
-                uri = text;
-            } else {
-                options.put(text.substring(0, equals), text.substring(equals + 1));
-            }
-        }
+        String uri = readStore(in, options);
         UriText.of(uri).get("call-timeout").ifPresent(given -> options.put("call-timeout", given));
         Path path = Path.of(arguments[2]);
         String type = arguments[3];
@@ -165,6 +156,21 @@ public class ClientProcess {
             }
         }
         Runtime.getRuntime().halt(0);
+    }
+
+    /** Reads the start of the input: returns the store's URI, and adds its options to the map. */
+    static String readStore(BufferedReader in, Map<String, String> options) throws IOException {
+        String uri = "";
+        for (String line = in.readLine(); line != null && !line.isEmpty(); line = in.readLine()) {
+            String text = new String(Base64.getDecoder().decode(line), StandardCharsets.UTF_8);
+            int equals = text.indexOf('=');
+            if (uri.isEmpty()) {
+                uri = text;
+            } else {
+                options.put(text.substring(0, equals), text.substring(equals + 1));
+            }
+        }
+        return uri;
     }
 
     /** The name of the lock that each process uses to warm up. */
@@ -192,12 +198,16 @@ public class ClientProcess {
                 return LockClient.builder(uri, options).listener(this::onEvent).build();
             } catch (LockStoreException e) {
                 if (System.nanoTime() > until) {
-                    respond("unavailable " + base64(e.store()) + " " + base64(String.valueOf(e.getMessage())));
+                    respond(unavailable(e));
                     throw e;
                 }
                 TimeUnit.MILLISECONDS.sleep(50);
             }
         }
+    }
+
+    static String unavailable(LockStoreException e) {
+        return "unavailable " + base64(e.store()) + " " + base64(String.valueOf(e.getMessage()));
     }
 
     private static String base64(String text) {

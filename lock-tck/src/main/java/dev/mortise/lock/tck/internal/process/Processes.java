@@ -59,7 +59,7 @@ public final class Processes implements AutoCloseable {
      *
      * @param prefix the prefix of all lock names
      * @param longest the timeout for anything that must eventually happen
-     * @param program {@link ClientProcess}, or a faulty variant in the kit's own tests
+     * @param program the main class, which takes the arguments and input of {@link ClientProcess}
      */
     Processes(Store store, String prefix, Duration lease, Duration longest, Class<?> program) throws IOException {
         this.names = prefix;
@@ -132,7 +132,7 @@ public final class Processes implements AutoCloseable {
         inBackground(() -> {
             try {
                 ClassArchive.INSTANCE.make(this::makeArchive);
-                ready.complete(start(ClassArchive.INSTANCE.clientOptions()));
+                ready.complete(start(List.of(), List.of()));
             } catch (Throwable e) {
                 ready.completeExceptionally(e);
             }
@@ -155,7 +155,7 @@ public final class Processes implements AutoCloseable {
     }
 
     private int makeArchive(List<String> options) throws IOException, InterruptedException {
-        ProcessClient maker = startOnce(options);
+        ProcessClient maker = startOnce(List.of(), options);
         maker.process().getOutputStream().close();
         return maker.process().waitFor();
     }
@@ -178,11 +178,15 @@ public final class Processes implements AutoCloseable {
     /**
      * Starts a process, with retries. The store accepted the kit's own clients, so a failure to connect may only mean
      * that a cold JVM on a busy machine timed out.
+     *
+     * @param launcher the words before {@code java} in the command
      */
-    private ProcessClient start(List<String> classes) throws IOException {
+    ProcessClient start(List<String> launcher, List<String> jvmOptions) throws IOException {
+        List<String> options = new ArrayList<>(jvmOptions);
+        options.addAll(ClassArchive.INSTANCE.clientOptions());
         for (int tries = 1; ; tries++) {
             try {
-                return startOnce(classes);
+                return startOnce(launcher, options);
             } catch (LockStoreException e) {
                 if (tries == 3) {
                     throw e;
@@ -191,7 +195,7 @@ public final class Processes implements AutoCloseable {
         }
     }
 
-    private ProcessClient startOnce(List<String> classes) throws IOException {
+    private ProcessClient startOnce(List<String> launcher, List<String> options) throws IOException {
         int number = files.incrementAndGet();
         Path file = folder.resolve("client-" + number);
         Path errors = folder.resolve("errors-" + number);
@@ -213,7 +217,8 @@ public final class Processes implements AutoCloseable {
             // Without this, the JVM warns when a driver loads a native library.
             command.add("--enable-native-access=ALL-UNNAMED");
         }
-        command.addAll(classes);
+        command.addAll(0, launcher);
+        command.addAll(options);
         command.addAll(List.of(
                 program.getName(),
                 names,

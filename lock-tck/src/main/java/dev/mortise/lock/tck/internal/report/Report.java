@@ -152,25 +152,25 @@ public final class Report {
         all.put("format", "mortise-tck");
         all.put("version", VERSION);
         all.put("title", title);
-        all.put("verdict", count(results, Status.FAILED) > 0 ? "failed" : "passed");
+        all.put("verdict", outcome.failed() ? "failed" : "passed");
         all.putAll(counts(results));
         all.put(
                 "complete",
-                Stream.of(Rule.values())
-                        .filter(rule -> rule.scope != Rule.Scope.CLIENT)
-                        .allMatch(outcome.results()::containsKey));
+                outcome.aborted() == null
+                        && outcome.results().keySet().containsAll(RunRecord.rulesOf(outcome.store())));
+        if (outcome.aborted() != null) {
+            all.put("aborted", outcome.aborted());
+        }
         all.put(
                 "broken",
-                results.stream()
-                        .filter(r -> r.status() == Status.FAILED)
-                        .map(r -> r.rule().number())
-                        .toList());
+                outcome.failures().stream().map(r -> r.rule().number()).toList());
         all.put(
                 "knownFailures",
                 overview.knownFailures().stream().map(r -> r.rule().number()).toList());
         all.put("warnings", overview.warnings());
         all.put("serverVersion", overview.serverVersion().orElse("unknown"));
         all.put("stakes", overview.stakes().map(Enum::name).orElse("none"));
+        all.put("verifiedStakes", overview.verifiedStakes().map(Enum::name).orElse("none"));
         all.put(
                 "rulesNotTested",
                 overview.untestedRules().values().stream().flatMap(List::stream).toList());
@@ -181,23 +181,28 @@ public final class Report {
                 "store",
                 page ? entries(outcome.store().about()) : outcome.store().about());
         all.put("run", page ? entries(run(true)) : run(false));
-        all.put("declared", page ? Map.of("entries", entries(declared(true))) : declared(false));
-        all.put(
-                "events",
-                Stream.of(StoreEvent.values()).map(event -> event(event, page)).toList());
+        if (!outcome.isPlain()) {
+            all.put("declared", page ? Map.of("entries", entries(declared(true))) : declared(false));
+            all.put(
+                    "events",
+                    Stream.of(StoreEvent.values())
+                            .map(event -> event(event, page))
+                            .toList());
+        }
         all.put("chapters", chapters(page));
         all.put("shown", shown(page));
         if (page) {
-            all.put("failed", count(results, Status.FAILED) > 0);
+            all.put("plain", outcome.isPlain());
+            all.put("crossed", outcome.failed());
+            all.put("failed", !outcome.failures().isEmpty());
             all.put(
                     "failures",
-                    results.stream()
-                            .filter(r -> r.status() == Status.FAILED)
-                            .map(r -> rule(r, true))
-                            .toList());
+                    outcome.failures().stream().map(r -> rule(r, true)).toList());
             all.put(
                     "caution",
-                    !overview.warnings().isEmpty() || !overview.knownFailures().isEmpty());
+                    !overview.warnings().isEmpty()
+                            || !overview.knownFailures().isEmpty()
+                            || (outcome.isPlain() && !outcome.findings().shown().isEmpty()));
             all.put("warned", !overview.warnings().isEmpty());
             all.put(
                     "overview",
@@ -228,7 +233,8 @@ public final class Report {
         long skipped = count(results, Status.SKIPPED);
         long known = count(results, Status.KNOWN);
         int warnings = overview.warnings().size();
-        return passed
+        return (outcome.aborted() == null ? "" : "The run was aborted: ")
+                + passed
                 + (passed == 1 ? " rule holds" : " rules hold")
                 + (failed == 0 ? "" : ", " + failed + " broken")
                 + (known == 0 ? "" : ", " + known + (known == 1 ? " known failure" : " known failures"))
@@ -283,6 +289,9 @@ public final class Report {
                             + Durations.text(lease) + " or longer");
             run.put("seed", outcome.settings().seed());
             run.put("processes", outcome.findings().processes());
+            if (!outcome.findings().idle().isZero()) {
+                run.put("idle time", Durations.text(outcome.findings().idle()) + " before a name was used again");
+            }
             run.put("machine", machine + ", Java " + Runtime.version());
             return run;
         }
@@ -301,6 +310,7 @@ public final class Report {
         run.put("schedules", outcome.findings().playedSchedules());
         run.put("generatedSchedules", outcome.findings().generatedSchedules());
         run.put("leaseMillis", lease.toMillis());
+        run.put("idleMillis", outcome.findings().idle().toMillis());
         run.put("seed", outcome.settings().seed());
         run.put("processes", outcome.findings().processes());
         run.put("machine", machine);
@@ -398,6 +408,8 @@ public final class Report {
                         : "in all scenarios";
         if (page) {
             row.put("name", said(event));
+            row.put("exclusion", overview.status(event, true));
+            row.put("tokens", overview.status(event, false));
             row.put("faults", said.isEmpty() ? otherwise : String.join(", ", said));
         } else if (faults.isEmpty()) {
             row.put("note", otherwise);
@@ -532,7 +544,7 @@ public final class Report {
             if (e.returned() != Long.MAX_VALUE) {
                 one.put("answeredMillis", (e.returned() - start) / 1e6);
             }
-            if (e.token() > 0) {
+            if (e.token() > 0 && e.token() != Event.NO_TOKEN) {
                 one.put("token", e.token());
             }
             if (e.token() > 0 && e.lease() > 0 && e.outcome() == Event.Outcome.DONE) {
@@ -548,16 +560,17 @@ public final class Report {
         List<Map<String, Object>> all = new ArrayList<>();
         for (Shown each : outcome.findings().shown()) {
             Map<String, Object> one = new LinkedHashMap<>();
-            one.put("fault", each.fault().name());
-            one.put("event", each.fault().event().name());
+            String fault = each.faultName().toLowerCase(Locale.ROOT);
+            one.put("fault", each.faultName());
+            one.put("event", each.event().name());
             one.put("what", each.what());
             one.put("exclusionBroken", each.exclusion());
             one.put("tokensBroken", each.tokens());
-            String id = "shown-" + all.size() + "-" + word(each.fault());
-            history(one, each.history(), id, "Timeline of the fault: " + said(each.fault()), page);
+            String id = "shown-" + all.size() + "-" + fault;
+            history(one, each.history(), id, "Timeline of the fault: " + fault.replace('_', ' '), page);
             if (page) {
-                one.put("fault", said(each.fault()));
-                one.put("event", said(each.fault().event()));
+                one.put("fault", fault.replace('_', ' '));
+                one.put("event", said(each.event()));
             }
             all.add(one);
         }

@@ -3,14 +3,23 @@ package dev.mortise.lock.tck.internal.report;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.rules.Deployment;
 import dev.mortise.lock.tck.internal.rules.Findings;
 import dev.mortise.lock.tck.internal.rules.RuleResult;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
-/** The outcome of a run: the only input of {@link Report} and {@link Overview}. */
+/**
+ * The outcome of a run: the only input of {@link Report} and {@link Overview}.
+ *
+ * @param aborted the exception that ended the run early, or null
+ */
 public record RunRecord(
         Store store,
         Settings settings,
@@ -18,4 +27,36 @@ public record RunRecord(
         Deployment deployment,
         Findings findings,
         Map<Rule, RuleResult> results,
-        Map<String, Duration> phaseTimes) {}
+        Map<String, Duration> phaseTimes,
+        @Nullable String aborted) {
+
+    /** The rules that a complete run on this store judges. */
+    public static List<Rule> rulesOf(Store store) {
+        return Stream.of(Rule.values())
+                .filter(rule ->
+                        store instanceof PlainStore ? PlainStore.applies(rule) : rule.scope != Rule.Scope.CLIENT)
+                .toList();
+    }
+
+    /** Whether the subject is an existing lock, which declares nothing, and not a backend. */
+    boolean isPlain() {
+        return store instanceof PlainStore;
+    }
+
+    /** The broken rules, the most specific first. */
+    public List<RuleResult> failures() {
+        return results.values().stream()
+                .filter(result -> result.status() == RuleResult.Status.FAILED)
+                .sorted(Comparator.comparing(RuleResult::rule, findings.causes().order()))
+                .toList();
+    }
+
+    boolean failed() {
+        return aborted != null || !failures().isEmpty();
+    }
+
+    boolean passed(Rule rule) {
+        RuleResult result = results.get(rule);
+        return result != null && result.status() == RuleResult.Status.PASSED;
+    }
+}

@@ -284,6 +284,9 @@ final class Timeline {
     }
 
     private static String label(Hold hold) {
+        if (hold.grant.token() == Event.NO_TOKEN) {
+            return "held";
+        }
         // Long tokens are timestamps or log positions that differ in their last digits. The text timeline shows them in
         // full.
         String token = String.valueOf(hold.grant.token());
@@ -491,9 +494,9 @@ final class Timeline {
         }
         for (Hold hold : holds.values()) {
             if (hold.end > hold.from()) {
-                sentences.add("Client " + hold.grant.client() + " holds " + letter(hold.grant) + " with token "
-                        + hold.grant.token() + " from " + ms(hold.from()) + " to " + ms(hold.end) + " ms ("
-                        + hold.ending + ").");
+                sentences.add("Client " + hold.grant.client() + " holds " + letter(hold.grant)
+                        + (hold.grant.token() == Event.NO_TOKEN ? "" : " with token " + hold.grant.token()) + " from "
+                        + ms(hold.from()) + " to " + ms(hold.end) + " ms (" + hold.ending + ").");
             }
         }
         for (Event e : events) {

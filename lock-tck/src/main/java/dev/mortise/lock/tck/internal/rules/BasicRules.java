@@ -9,6 +9,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
@@ -45,18 +46,22 @@ public final class BasicRules {
         void run(BasicRules rules) throws Exception;
     }
 
-    private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.ofEntries(
+    private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.<Rule, Test>ofEntries(
             Map.entry(Rule.R0_1, BasicRules::declaration),
             Map.entry(Rule.R0_2, BasicRules::outlivesClient),
             Map.entry(Rule.R0_3, BasicRules::close),
             Map.entry(Rule.R1_3, BasicRules::namesDiffer),
             Map.entry(Rule.R1_4, BasicRules::namesWork),
+            Map.entry(Rule.R2_7, rules -> LimitTrials.owners(rules.trial)),
+            Map.entry(Rule.R3_11, rules -> LimitTrials.leases(rules.trial)),
             Map.entry(Rule.R4_1, BasicRules::zeroPatience),
             Map.entry(Rule.R4_2, BasicRules::patience),
             Map.entry(Rule.R4_3, BasicRules::waiterIsGranted),
             Map.entry(Rule.R4_4, BasicRules::refusalLeavesNothing),
             Map.entry(Rule.R4_5, BasicRules::interruptLeavesNothing),
-            Map.entry(Rule.R4_6, BasicRules::longWait)));
+            Map.entry(Rule.R4_6, BasicRules::longWait),
+            Map.entry(Rule.R4_8, rules -> LimitTrials.patience(rules.trial)),
+            Map.entry(Rule.R4_9, rules -> WaiterTrials.holderIsNotBlocked(rules.trial))));
 
     public static boolean has(Rule rule) {
         return TESTS.containsKey(rule);
@@ -98,6 +103,10 @@ public final class BasicRules {
             require(
                     g.freedWithin(lease).compareTo(lease) >= 0,
                     "freedWithin(" + lease + ") is shorter than the lease: " + g.freedWithin(lease));
+        }
+        // A database's durability is a setting of the deployment, so the report only warns about it.
+        if (g.consistency() != Consistency.DATABASE) {
+            require(g.contradiction().isEmpty(), g.contradiction().orElse(""));
         }
     }
 
@@ -269,6 +278,7 @@ public final class BasicRules {
                 one.release(held);
             }
         }
+        WaiterTrials.allGetTheirTurn(trial);
     }
 
     private void refusalLeavesNothing() throws Exception {

@@ -102,6 +102,9 @@ public final class FaultRules {
         if (rule == Rule.R7_10) {
             return "this test setup cannot inject " + Fault.REQUESTS_LATE;
         }
+        if (rule == Rule.R6_9) {
+            return "this test setup cannot inject any of " + LoneClient.FAULTS;
+        }
         if (rule == Rule.R9_6) {
             return "no advance was confirmed";
         }
@@ -153,6 +156,23 @@ public final class FaultRules {
                 checkUndeclared(event, faults);
             }
         }
+        if (settings.asked().contains(Rule.R6_9)) {
+            testLoneClient(LoneClient.FAULTS.stream().filter(possible::contains).toList());
+        }
+    }
+
+    private void testLoneClient(List<Fault> faults) throws Exception {
+        for (int round = 0; round < LoneClient.ROUNDS && !faults.isEmpty() && found(Rule.R6_9) == null; round++) {
+            Fault fault = faults.get(round % faults.size());
+            progress.print("  " + FaultRun.name(fault) + ", with one client");
+            findings.addFault(fault);
+            tries.merge(Rule.R6_9, 1, Integer::sum);
+            try (Trial trial = new Trial(store, settings, guarantees)) {
+                LoneClient.test(trial, fault, round);
+            } catch (AssertionError e) {
+                addFinding(FaultRun.name(fault), new Finding(Rule.R6_9, String.valueOf(e.getMessage())), new History());
+            }
+        }
     }
 
     // Rules 6.1 and 6.6: the declaration
@@ -187,7 +207,7 @@ public final class FaultRules {
         boolean exclusion = guarantees.exclusionSurvives().contains(event);
         boolean tokens = guarantees.tokensSurvive().contains(event);
         for (Findings.Shown each : findings.shown()) {
-            if (each.fault().event() == event) {
+            if (each.event() == event) {
                 exclusion |= each.exclusion();
                 tokens |= each.tokens();
             }
@@ -205,7 +225,7 @@ public final class FaultRules {
         if (isShown(event)) {
             return;
         }
-        Predicate<Findings.Shown> own = s -> s.fault().event() == event;
+        Predicate<Findings.Shown> own = s -> s.event() == event;
         List<String> held = new ArrayList<>();
         if (!exclusion && findings.shown().stream().noneMatch(own.and(Findings.Shown::exclusion))) {
             held.add("exclusionSurvives");
@@ -243,16 +263,14 @@ public final class FaultRules {
             addFinding(
                     name,
                     finding,
-                    part(
-                            events,
-                            e -> about.isEmpty()
-                                    ? !e.name().matches(BACKGROUND_LOCKS)
-                                    : e.name().equals(about)));
+                    history.only(e -> about.isEmpty()
+                            ? !e.name().matches(BACKGROUND_LOCKS)
+                            : e.name().equals(about)));
         }
         boolean exclusion = false;
         boolean tokens = false;
         for (String lock : names(events)) {
-            History part = part(events, e -> e.name().equals(lock));
+            History part = history.only(e -> e.name().equals(lock));
             Verdict verdict = Checker.check(
                     part,
                     lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
@@ -317,7 +335,9 @@ public final class FaultRules {
     }
 
     private void addFinding(String origin, Finding finding, History history) {
-        found.putIfAbsent(finding.rule(), new Found(origin, finding, history));
+        if (found.putIfAbsent(finding.rule(), new Found(origin, finding, history)) == null) {
+            progress.found(finding, origin);
+        }
     }
 
     private boolean isBroken(Verdict verdict, Set<StoreEvent> occurred, Rule... rules) {
@@ -357,15 +377,5 @@ public final class FaultRules {
             }
         }
         return names;
-    }
-
-    private static History part(List<Event> events, Predicate<Event> which) {
-        History part = new History();
-        for (Event event : events) {
-            if (event.op() == Op.FAULT || which.test(event)) {
-                part.add(event);
-            }
-        }
-        return part;
     }
 }

@@ -1,6 +1,8 @@
 package dev.mortise.lock.tck.internal.rules;
 
+import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.internal.model.Causes;
 import dev.mortise.lock.tck.internal.model.Checker.Verdict;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.Event.Op;
@@ -12,16 +14,18 @@ import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a run has observed: how often each rule was exercised, its first failure, and the faults injected. Scenario
+ * What a run has observed: how often each rule was exercised, its shortest failure, and the faults injected. Scenario
  * threads may add to it concurrently; it is read between phases.
  */
 public final class Findings {
@@ -31,6 +35,12 @@ public final class Findings {
     private final Map<Op, Map<Outcome, Integer>> outcomes = new EnumMap<>(Op.class);
     private final Map<Op, String> unanswered = new EnumMap<>(Op.class);
     private final Set<String> processNames = new LinkedHashSet<>();
+    private final Causes causes = new Causes();
+
+    /** Scenarios in which a call failed although the store was healthy. Rule 0.4 counts only those that recur. */
+    private final List<Failure> suspects = new ArrayList<>();
+
+    private Duration idle = Duration.ZERO;
     private String processes = "not started";
     private int playedScenarios;
     private int generatedScenarios;
@@ -44,7 +54,7 @@ public final class Findings {
     /** Harm observed under events that the backend does not declare to survive. */
     private final List<Shown> shown = new ArrayList<>();
 
-    /** The first violation of a rule. */
+    /** A violation of a rule. */
     public record Failure(Scenario scenario, Duration lease, Finding finding, History history, boolean byProcesses) {
         public Failure(Scenario scenario, Duration lease, Finding finding, History history) {
             this(scenario, lease, finding, history, false);
@@ -54,11 +64,20 @@ public final class Findings {
     /**
      * A violation observed under an event that the backend does not declare to survive.
      *
+     * @param fault null for a paused client
      * @param what a description, including whether the resource's token check prevented a lost update
      * @param exclusion whether two claims held the lock at once
      * @param tokens whether a token was repeated, or was smaller than an earlier one
      */
-    public record Shown(Fault fault, String what, boolean exclusion, boolean tokens, History history) {}
+    public record Shown(@Nullable Fault fault, String what, boolean exclusion, boolean tokens, History history) {
+        public StoreEvent event() {
+            return fault == null ? StoreEvent.CLIENT_CRASH : fault.event();
+        }
+
+        public String faultName() {
+            return fault == null ? "CLIENT_PAUSED" : fault.name();
+        }
+    }
 
     synchronized void addScenario(Scenario scenario, Duration lease, History history, Verdict verdict) {
         playedScenarios++;
@@ -91,8 +110,40 @@ public final class Findings {
             unanswered.putAll(history.unanswered());
         }
         for (Finding finding : verdict.findings()) {
-            failures.putIfAbsent(finding.rule(), new Failure(scenario, lease, finding, history, byProcesses));
+            failures.merge(
+                    finding.rule(),
+                    new Failure(scenario, lease, finding, history, byProcesses),
+                    (known, next) -> !byProcesses
+                                    && scenario.steps().size()
+                                            < known.scenario().steps().size()
+                            ? next
+                            : known);
         }
+    }
+
+    synchronized void addSuspect(Failure suspect) {
+        suspects.add(suspect);
+    }
+
+    /** The five shortest suspects. */
+    synchronized List<Failure> suspects() {
+        return suspects.stream()
+                .sorted(Comparator.comparingInt(each -> each.scenario().steps().size()))
+                .limit(5)
+                .toList();
+    }
+
+    public Causes causes() {
+        return causes;
+    }
+
+    void setIdle(Duration time) {
+        idle = time;
+    }
+
+    /** How long rule 5.7 left its names idle; zero if it was not tested. */
+    public Duration idle() {
+        return idle;
     }
 
     /** Records a name that a killed client process may still hold. */
@@ -143,15 +194,14 @@ public final class Findings {
         return null;
     }
 
-    /** Prints the failures found since the last call, for long runs. */
-    synchronized void printNewFailures(Progress progress) {
-        failures.forEach((rule, failure) -> {
-            if (printed.add(rule)) {
-                progress.print("rule " + rule.number() + ", "
-                        + failure.scenario().origin() + ": " + failure.finding().what() + " ["
-                        + failure.scenario().text() + "]");
+    /** Prints the failures of these rules that were found since the last call, the most specific first. */
+    synchronized void printNewFailures(Progress progress, Set<Rule> asked) {
+        for (Rule rule : failures.keySet().stream().sorted(causes.order()).toList()) {
+            Failure failure = Objects.requireNonNull(failures.get(rule));
+            if (asked.contains(rule) && printed.add(rule)) {
+                progress.found(failure.finding(), failure.scenario().text());
             }
-        });
+        }
     }
 
     public int playedScenarios() {

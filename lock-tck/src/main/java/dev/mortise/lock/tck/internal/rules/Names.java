@@ -29,6 +29,10 @@ final class Names {
             {"n/a", "n//a"}, // paths
             {"n/a", "n/a/"},
             {"n/../n", "n"},
+            {"n/0", "n"}, // a child and its parent
+            {"n", "n/0"},
+            {"n", "n:fence"}, // the keys that a backend may keep beside a lock
+            {"n", "n:token"},
             {"n%", "n%25"}, // encodings
             {"n%20", "n "},
             {"n+", "n "},

@@ -5,6 +5,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /** Runs tasks concurrently, each on its own thread. */
@@ -17,6 +19,11 @@ public final class Parallel {
 
     /** Waits for all tasks, then throws the first failure, if any. */
     static void run(List<Task> all) throws Exception {
+        run(all, () -> {});
+    }
+
+    /** As {@link #run(List)}, and calls {@code meanwhile} on this thread a few times per second. */
+    static void run(List<Task> all, Runnable meanwhile) throws Exception {
         List<FutureTask<Void>> tasks = new ArrayList<>();
         for (Task each : all) {
             FutureTask<Void> task = new FutureTask<>(() -> {
@@ -29,6 +36,9 @@ public final class Parallel {
         @Nullable Exception thrown = null;
         for (FutureTask<Void> task : tasks) {
             try {
+                while (!endsSoon(task)) {
+                    meanwhile.run();
+                }
                 result(task);
             } catch (InterruptedException e) {
                 throw e;
@@ -39,6 +49,15 @@ public final class Parallel {
         if (thrown != null) {
             throw thrown;
         }
+    }
+
+    private static boolean endsSoon(FutureTask<Void> task) throws InterruptedException {
+        try {
+            task.get(200, TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            // The caller reads the result.
+        }
+        return task.isDone();
     }
 
     static <T extends @Nullable Object> T result(FutureTask<T> task) throws Exception {

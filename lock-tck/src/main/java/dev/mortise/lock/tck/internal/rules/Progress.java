@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.rules;
 
+import dev.mortise.lock.tck.internal.model.History.Finding;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -17,6 +18,11 @@ public final class Progress {
 
     public void print(String line) {
         out.accept(line);
+    }
+
+    /** Prints a violation as soon as it is observed, before it is shrunk and judged. */
+    void found(Finding finding, String origin) {
+        print("found: rule " + finding.rule().number() + ": " + finding.what() + " (" + origin + ")");
     }
 
     public void phase(String name, Parallel.Task task) throws Exception {

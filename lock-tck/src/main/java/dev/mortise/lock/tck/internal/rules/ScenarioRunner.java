@@ -1,12 +1,16 @@
 package dev.mortise.lock.tck.internal.rules;
 
 import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Checker;
 import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.LagMeter;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.process.ClientProcess;
 import dev.mortise.lock.tck.internal.process.Processes;
 import dev.mortise.lock.tck.internal.process.Schedules;
@@ -26,6 +30,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.FutureTask;
@@ -77,6 +82,18 @@ public final class ScenarioRunner implements AutoCloseable {
             return;
         }
         played = true;
+        try {
+            playOnce();
+        } finally {
+            printNewFailures();
+        }
+    }
+
+    private void printNewFailures() {
+        findings.printNewFailures(progress, settings.asked());
+    }
+
+    private void playOnce() throws Exception {
         String replayed = settings.replay();
         if (replayed != null) {
             List<Scenario> same = Collections.nCopies(REPLAYS, Scenario.named(replayed));
@@ -91,8 +108,9 @@ public final class ScenarioRunner implements AutoCloseable {
                 .filter(s -> clients.guarantees().outlivesClient()
                         || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
                 .toList();
-        List<Scenario> all = new ArrayList<>(corpus);
-        all.addAll(ScenarioGenerator.backendCalls().generate(settings.seed(), settings.scenarios()));
+        List<Scenario> planned = new ArrayList<>(corpus);
+        planned.addAll(ScenarioGenerator.backendCalls().generate(settings.seed(), settings.scenarios()));
+        List<Scenario> all = playable(planned);
         List<Task> alongside = new ArrayList<>();
         if (waitsMostly()) {
             settings.asked().stream()
@@ -152,7 +170,6 @@ public final class ScenarioRunner implements AutoCloseable {
                     findings.playedSchedules(),
                     next,
                     findings.brokenRules()));
-            findings.printNewFailures(progress);
         }
     }
 
@@ -177,6 +194,10 @@ public final class ScenarioRunner implements AutoCloseable {
         return missing;
     }
 
+    private List<Scenario> playable(List<Scenario> scenarios) {
+        return store instanceof PlainStore plain ? plain.playable(scenarios) : scenarios;
+    }
+
     private void play(List<Scenario> all, Duration lease) throws Exception {
         play(all, lease, () -> false, List.of());
     }
@@ -187,8 +208,9 @@ public final class ScenarioRunner implements AutoCloseable {
      * @param enough stops new scenarios from starting
      * @param alongside tasks that run alongside the scenarios without faults
      */
-    private void play(List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside)
+    private void play(List<Scenario> scenarios, Duration lease, BooleanSupplier enough, List<Task> alongside)
             throws Exception {
+        List<Scenario> all = playable(scenarios);
         if (settings.clock().isVirtual()) {
             for (Scenario each : all) {
                 checkAndRecord(each, lease, run(each, lease, clients.here()));
@@ -225,7 +247,7 @@ public final class ScenarioRunner implements AutoCloseable {
                 }
             });
         }
-        Parallel.run(workers);
+        Parallel.run(workers, this::printNewFailures);
     }
 
     /**
@@ -261,7 +283,12 @@ public final class ScenarioRunner implements AutoCloseable {
         return new RawPlayer(at.clients(), at.store(), settings.clock(), lease, names, at.faults(), lag).play(scenario);
     }
 
-    private Verdict check(History history) {
+    /** Plays one scenario with these clients, without faults and without recording it. */
+    History play(Scenario scenario, Duration lease, List<LockBackend> players) throws InterruptedException {
+        return run(scenario, lease, new Place(store, players, null));
+    }
+
+    Verdict check(History history) {
         Guarantees g = clients.guarantees();
         long late = lag == null ? 0 : lag.during(history);
         LongUnaryOperator freed =
@@ -270,7 +297,52 @@ public final class ScenarioRunner implements AutoCloseable {
     }
 
     private synchronized void checkAndRecord(Scenario scenario, Duration lease, History history) {
-        findings.addScenario(scenario, lease, history, check(history));
+        Verdict verdict = check(history);
+        findings.causes().add(history, verdict, this::check);
+        findings.addScenario(scenario, lease, history, verdict);
+        unexpectedException(scenario, history)
+                .ifPresent(finding -> findings.addSuspect(new Failure(scenario, lease, finding, history)));
+    }
+
+    /** An eviction may end a connection, so a scenario with one may have exceptions. */
+    private static Optional<Finding> unexpectedException(Scenario scenario, History history) {
+        if (hasFaults(scenario) || scenario.steps().stream().anyMatch(step -> step.kind() == Step.Kind.EVICT)) {
+            return Optional.empty();
+        }
+        return history.unanswered().entrySet().stream()
+                .findFirst()
+                .map(each -> new Finding(Rule.R0_4, Step.word(each.getKey()) + " threw " + each.getValue()));
+    }
+
+    /** Returns a scenario in which a healthy store threw, and throws again with new clients; null if there is none. */
+    public @Nullable Failure recurringException() throws Exception {
+        clients.close();
+        for (Failure suspect : findings.suspects()) {
+            if (again(suspect.scenario(), suspect).verdict().breaks(Rule.R0_4)) {
+                return suspect;
+            }
+        }
+        return null;
+    }
+
+    /** Records how a holder that pauses beyond its lease overwrites the next holder's update, on a lock without tokens. */
+    public void showLostUpdate() throws InterruptedException {
+        Scenario scenario = Scenario.parse(
+                "", "acquire 0 a; read 0 a; edge 40; acquire 1 a; read 1 a; write 1 a; release 1 a; write 0 a");
+        History history = run(scenario, settings.delays().shortLease(clients.guarantees(), 1), clients.here());
+        if (check(history).breaks(Rule.R5_6)) {
+            List<Event> events = history.events();
+            long resumed = events.get(events.size() - 1).invoked();
+            history.add(Event.of(
+                    0, -1, "", Event.Op.STOP, Event.Outcome.DONE, events.get(1).returned(), resumed));
+            findings.addShown(new Findings.Shown(
+                    null,
+                    "Client 0 read a value and paused beyond its lease. Client 1 got the lock and updated the value."
+                            + " Then client 0 overwrote that update, and no token let the resource reject its write.",
+                    false,
+                    false,
+                    history));
+        }
     }
 
     /** Plays the fixed schedules and some generated ones on client processes. */
@@ -304,6 +376,7 @@ public final class ScenarioRunner implements AutoCloseable {
                     (scenario, history, verdict) -> findings.addSchedule(scenario, players.lease(), history, verdict));
             findings.describeProcesses(findings.playedSchedules() + " schedules of three clients, leases of "
                     + players.lease().toMillis() + " ms");
+            printNewFailures();
         } catch (Processes.NoCommonClock e) {
             findings.describeProcesses("not checked: processes on this machine do not share a monotonic clock");
         }
@@ -339,7 +412,10 @@ public final class ScenarioRunner implements AutoCloseable {
             return new Played(history, players.judge(candidate, history));
         }
         History history = run(candidate, failure.lease(), clients.here());
-        return new Played(history, check(history));
+        Verdict verdict = check(history);
+        List<Finding> found = new ArrayList<>(verdict.findings());
+        unexpectedException(candidate, history).ifPresent(found::add);
+        return new Played(history, new Verdict(found, verdict.tries()));
     }
 
     private void closeProcesses() throws Exception {

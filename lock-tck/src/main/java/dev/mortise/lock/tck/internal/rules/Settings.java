@@ -83,12 +83,16 @@ public record Settings(
     }
 
     /**
-     * Returns these settings without client processes, and without the rules that need store faults, routine operations
-     * or optional features.
+     * Returns these settings without client processes, and without the rules that need those, store faults, routine
+     * operations, optional features or idle time.
      */
     public Settings shortened() {
         Set<Rule> rules = EnumSet.copyOf(asked);
-        rules.removeIf(rule -> FaultRules.has(rule) || FeatureRules.has(rule) || rule.scope == Rule.Scope.ROUTINE);
+        rules.removeIf(rule -> FaultRules.has(rule)
+                || FeatureRules.has(rule)
+                || ClockRules.has(rule)
+                || rule.scope == Rule.Scope.ROUTINE
+                || rule.scope == Rule.Scope.IDLE);
         return new Settings(clock, delays, seed, scenarios, prefix, alone, rules, longer, replay, false, tolerated);
     }
 

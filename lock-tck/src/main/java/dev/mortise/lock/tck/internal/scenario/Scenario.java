@@ -9,8 +9,10 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -107,6 +109,19 @@ public record Scenario(
 
     Scenario with(List<Step> other) {
         return new Scenario(origin, other);
+    }
+
+    /** Returns this scenario without the steps of other kinds. */
+    public Scenario only(Set<Step.Kind> kinds) {
+        UnaryOperator<List<Step>> filter =
+                all -> all.stream().filter(step -> kinds.contains(step.kind())).toList();
+        Source whole = source;
+        return new Scenario(
+                origin,
+                filter.apply(steps),
+                whole == null
+                        ? null
+                        : (fails, stop) -> filter.apply(whole.shrink(some -> fails.test(filter.apply(some)), stop)));
     }
 
     public boolean isGenerated() {

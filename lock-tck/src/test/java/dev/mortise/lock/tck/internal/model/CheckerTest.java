@@ -161,7 +161,8 @@ class CheckerTest {
 
     @Test
     void twoHolders() {
-        assertThat(broken(grant(0, 0, 0, 5, 1), grant(1, 1, 500, 505, 2))).containsExactly(Rule.R1_1);
+        assertThat(broken(grant(0, 0, 0, 5, 1), grant(1, 1, 100, 105, 2))).containsExactly(Rule.R1_1);
+        assertThat(broken(grant(0, 0, 0, 5, 1), grant(1, 1, 500, 505, 2))).containsExactly(Rule.R1_1, Rule.R3_2);
     }
 
     /** A holder stops relying on its claim when it calls release. */
@@ -274,9 +275,9 @@ class CheckerTest {
                 .containsExactly(Rule.R3_3);
     }
 
-    /** A call that waited in the store is judged at the end of the wait, not at its start. */
+    /** A call that waited in the store may be evaluated at either end of the wait, but must keep what it grants. */
     @Test
-    void blockedCallIsJudgedWhenItExecutes() {
+    void blockedCallMustKeepItsGrant() {
         Event hold = Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS);
         Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
         Event adopted = Event.of(1, 1, "n", Op.ADOPT, Outcome.DONE, 910 * MS, 1_110 * MS)
@@ -288,8 +289,11 @@ class CheckerTest {
                 event(0, 0, Op.RELEASE, Outcome.DONE, 910, 1_110),
                 event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 910, 1_110));
         for (Event each : old) {
-            assertThat(broken(grant(0, 0, 0, 5, 1), hold, each)).containsExactly(Rule.R3_8);
-            assertThat(broken(grant(0, 0, 0, 5, 1), each)).isEmpty();
+            assertThat(broken(grant(0, 0, 0, 5, 1), hold, each)).isEmpty();
+        }
+        for (Event each : List.of(renewed, adopted)) {
+            assertThat(broken(grant(0, 0, 0, 5, 1), hold, each, grant(2, 2, 1_200, 1_210, 3)))
+                    .contains(Rule.R3_8);
         }
         assertThat(broken(grant(0, 0, 0, 5, 1), hold, event(0, 0, Op.RENEW, Outcome.REFUSED, 910, 1_110)))
                 .isEmpty();

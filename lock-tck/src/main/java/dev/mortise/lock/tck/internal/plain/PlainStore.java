@@ -1,0 +1,152 @@
+package dev.mortise.lock.tck.internal.plain;
+
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Consistency;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.PlainLock;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** The kit's view of a {@link PlainLock}. All scenarios share three clients, because a client can be expensive. */
+@SuppressWarnings("try") // Closing passes on whatever the user's clients throw.
+public final class PlainStore implements Store {
+    private static final Set<Rule> BASIC = EnumSet.of(
+            Rule.R0_4,
+            Rule.R1_1,
+            Rule.R1_2,
+            Rule.R2_1,
+            Rule.R2_4,
+            Rule.R3_1,
+            Rule.R3_2,
+            Rule.R3_9,
+            Rule.R3_10,
+            Rule.R4_1,
+            Rule.R4_4);
+    private static final Set<Rule> NEED_EXTEND = EnumSet.of(Rule.R2_3, Rule.R3_4, Rule.R3_5, Rule.R3_7);
+    private static final Set<Rule> NEED_TOKENS =
+            EnumSet.of(Rule.R5_1, Rule.R5_2, Rule.R5_3, Rule.R5_5, Rule.R5_6, Rule.R5_7);
+
+    private final String title;
+    private final Duration timeout;
+    private final List<PlainLock> clients = new ArrayList<>();
+    private final AtomicInteger connected = new AtomicInteger();
+    private final Guarantees guarantees;
+    private final boolean extendable;
+    private final boolean hasTokens;
+
+    /**
+     * Opens the clients, and takes one lock to learn which of the optional methods work.
+     *
+     * @param timeout the longest time that a call may take
+     */
+    public PlainStore(String title, Callable<PlainLock> connect, String prefix, Duration timeout) throws Exception {
+        this.title = title;
+        this.timeout = timeout;
+        try {
+            while (clients.size() < Scenario.CLIENTS) {
+                clients.add(connect.call());
+            }
+            Duration shortest = clients.get(0).shortestTtl();
+            Duration lag = clients.get(0).expiryLag();
+            guarantees = Guarantees.builder(Consistency.BEST_EFFORT)
+                    .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY)
+                    .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY)
+                    .leases(shortest, shortest.plusDays(1), shortest)
+                    .freedWithin(ttl -> ttl.plus(lag))
+                    .build();
+            try (LockBackend probe = connect()) {
+                Grant grant = probe.acquire(Claim.of(prefix + "probe", "tck", shortest.multipliedBy(30)), Duration.ZERO)
+                        .grant()
+                        .orElseThrow(() -> new IllegalArgumentException(
+                                title + ": tryLock returned empty for a name that nobody holds; check the adapter"));
+                Renewal renewal = probe.renew(List.of(grant));
+                extendable = !renewal.live().isEmpty() || !renewal.ended().isEmpty();
+                hasTokens = grant.token() != Event.NO_TOKEN;
+            }
+        } catch (Exception e) {
+            close();
+            throw e;
+        }
+    }
+
+    /** Whether the rule applies to a plain lock that has all optional methods. */
+    public static boolean applies(Rule rule) {
+        return BASIC.contains(rule) || NEED_EXTEND.contains(rule) || NEED_TOKENS.contains(rule);
+    }
+
+    /** Whether the rule applies to this lock. */
+    public boolean tests(Rule rule) {
+        return BASIC.contains(rule)
+                || (extendable && NEED_EXTEND.contains(rule))
+                || (hasTokens && NEED_TOKENS.contains(rule));
+    }
+
+    /** Returns why this lock is not tested for a rule that {@link #applies}. */
+    public String lacking(Rule rule) {
+        return NEED_TOKENS.contains(rule) ? "the lock has no fencing token" : "the adapter has no extend";
+    }
+
+    /** Returns the scenarios without the steps that this lock cannot take, and without duplicates. */
+    public List<Scenario> playable(List<Scenario> scenarios) {
+        Set<Kind> kinds = EnumSet.of(Kind.ACQUIRE, Kind.RELEASE, Kind.RACE, Kind.WAIT, Kind.EDGE);
+        if (extendable) {
+            kinds.addAll(List.of(Kind.RENEW, Kind.RENEW_ALL));
+        }
+        if (hasTokens) {
+            kinds.addAll(List.of(Kind.READ, Kind.WRITE));
+        }
+        Set<String> seen = new HashSet<>();
+        return scenarios.stream()
+                .map(scenario -> scenario.only(kinds))
+                .filter(scenario -> seen.add(scenario.text()))
+                .toList();
+    }
+
+    @Override
+    public LockBackend connect() {
+        return new PlainBackend(title, clients.get(connected.getAndIncrement() % clients.size()), guarantees, timeout);
+    }
+
+    @Override
+    public boolean canEvict() {
+        return false;
+    }
+
+    @Override
+    public void evict(String name) {
+        throw new IllegalStateException("the kit cannot evict the holder of a plain lock");
+    }
+
+    @Override
+    public Map<String, String> about() {
+        Map<String, String> about = new LinkedHashMap<>();
+        about.put("store", title);
+        about.put("extend", extendable ? "yes" : "no");
+        about.put("fencing token", hasTokens ? "yes" : "no");
+        return about;
+    }
+
+    @Override
+    public void close() throws Exception {
+        for (PlainLock client : clients) {
+            client.close();
+        }
+    }
+}
