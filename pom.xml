@@ -30,6 +30,7 @@
     <module>examples/hazelcast</module>
     <module>lock-cli</module>
     <module>examples/programs</module>
+    <module>examples/existing-lock</module>
     <module>integrations/lock-micrometer</module>
     <module>integrations/lock-shedlock</module>
     <module>integrations/lock-spring-integration</module>

@@ -41,9 +41,10 @@ class GuidesTest {
     @Test
     void theGuidesQuoteCompiledCode() throws IOException {
         StringBuilder sources = new StringBuilder();
-        for (Path source : Stream.concat(files("src").stream(), files("../spring-boot/src").stream())
-                .toList()) {
-            sources.append(withoutSpaces(Files.readString(source)));
+        for (String folder : List.of("src", "../spring-boot/src", "../existing-lock/src")) {
+            for (Path source : files(folder)) {
+                sources.append(withoutSpaces(Files.readString(source)));
+            }
         }
         List<Path> guides = new ArrayList<>(files("../../docs/guides"));
         assertThat(guides).isNotEmpty();

@@ -1,0 +1,5 @@
+/** Adapters through which the kit tests four Redis locks that are not Mortise backends. */
+@NullMarked
+package dev.mortise.examples.existing;
+
+import org.jspecify.annotations.NullMarked;
