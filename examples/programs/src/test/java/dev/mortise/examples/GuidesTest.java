@@ -47,6 +47,7 @@ class GuidesTest {
             }
         }
         List<Path> guides = new ArrayList<>(files("../../docs/guides"));
+        guides.removeIf(file -> !file.toString().endsWith(".md"));
         assertThat(guides).isNotEmpty();
         guides.add(Path.of("../../docs/spring.md"));
         for (Path guide : guides) {

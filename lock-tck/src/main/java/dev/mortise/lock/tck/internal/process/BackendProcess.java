@@ -16,6 +16,7 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -83,7 +84,11 @@ public final class BackendProcess {
         try (Stream<Path> files = Files.list(Path.of("/proc/self/fd"))) {
             Set<String> open = new HashSet<>();
             for (Path file : files.toList()) {
-                open.add(Files.readSymbolicLink(file).toString());
+                try {
+                    open.add(Files.readSymbolicLink(file).toString());
+                } catch (NoSuchFileException e) {
+                    // The file was closed meanwhile.
+                }
             }
             for (Path table : List.of(Path.of("/proc/self/net/tcp"), Path.of("/proc/self/net/tcp6"))) {
                 // The tenth column is the socket's inode.
