@@ -219,7 +219,13 @@ final class Kit implements AutoCloseable {
             return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
         }
         if (ClockRules.has(rule)) {
-            return ClockRules.judge(rule, store, settings, guarantees(), runner);
+            // The test relies on the basic rules, so it would blame the clocks for their bugs.
+            if (settings.asked().size() > 1) {
+                runner.playAll();
+            }
+            return firstCause().isPresent()
+                    ? RuleResult.skipped(rule, skipReason(rule))
+                    : ClockRules.judge(rule, store, settings, guarantees(), runner);
         }
         judgeRulesWithoutFaults();
         return Objects.requireNonNull(idleNames).judge(findings, progress);
@@ -320,6 +326,10 @@ final class Kit implements AutoCloseable {
         }
         if (settings.replay() != null) {
             return "the replayed script does not exercise this rule";
+        }
+        Rule broken = firstCause().orElse(null);
+        if (broken != null) {
+            return "rule " + broken.number() + " must be fixed first";
         }
         return "the store or the machine was too slow for any test to exercise this rule; try"
                 + (settings.alone() ? " -Dmortise.tck.scale=4" : " again when they are less busy");

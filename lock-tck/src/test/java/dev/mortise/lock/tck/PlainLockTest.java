@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -154,12 +155,25 @@ class PlainLockTest {
 
     @Test
     void repeatedTokenIsFound() throws Exception {
-        assertThat(run(Variant.CONSTANT_TOKEN).replay("three in turn").run().broken())
-                .containsKey("5.1");
+        TckRun.Result result = run(Variant.CONSTANT_TOKEN).run();
+        assertThat(result.broken()).containsKey("5.1");
+        assertThat(result.notTested().get("3.9")).contains("must be fixed first");
+    }
+
+    @Test
+    void adapterThatWaitsIsRefused() {
+        Semaphore only = new Semaphore(1);
+        PlainLock waiting = (name, ttl) -> {
+            only.acquire();
+            return Optional.of(only::release);
+        };
+        assertThatThrownBy(() -> TckRun.of("mine", () -> waiting).run()).hasMessageContaining("return empty at once");
     }
 
     @Test
     void adapterThatCannotLockFailsAtOnce() {
+        assertThatThrownBy(() -> TckRun.of("mine", () -> (name, ttl) -> null).run())
+                .hasMessageContainingAll("tryLock", "returned null");
         assertThatThrownBy(() ->
                         TckRun.of("mine", () -> (name, ttl) -> Optional.empty()).run())
                 .isInstanceOf(IllegalArgumentException.class)

@@ -1,6 +1,7 @@
 package dev.mortise.examples.existing;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
@@ -8,6 +9,7 @@ import dev.mortise.lock.tck.PlainLock;
 import dev.mortise.lock.tck.TckRun;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Path;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import net.javacrumbs.shedlock.provider.redis.spring.RedisLockProvider;
 import org.junit.jupiter.api.AfterAll;
@@ -85,7 +87,7 @@ class ExistingLocksTest {
                 .scenarios(20)
                 .report(Path.of("target/reports/redisson"))
                 .run();
-        assertThat(result.broken()).isEmpty();
+        assertEquals(Map.of(), result.broken());
         assertSound(print("redisson", result));
     }
 

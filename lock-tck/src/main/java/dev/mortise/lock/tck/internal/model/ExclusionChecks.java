@@ -38,8 +38,7 @@ final class ExclusionChecks {
                     if (!(cause == Rule.R3_2 && atStart) && context.faults.isEmpty()) {
                         context.report(cause, claim + " was granted while " + last + " was live");
                     }
-                }
-                if (claim.token <= last.token) {
+                } else if (claim.token <= last.token) {
                     context.report(Rule.R5_3, claim + " held the lock after " + last + ", but its token is not larger");
                 }
             }

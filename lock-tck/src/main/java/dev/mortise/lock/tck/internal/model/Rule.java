@@ -78,7 +78,7 @@ public enum Rule {
             "renew MUST report a grant as ended once a later grant of the name has been issued.",
             "This is how a holder learns that it was replaced.",
             Scope.ALWAYS,
-            "Does renew report live whenever any claim exists under the name?"),
+            "Does renew check the owner, or does it report live whenever any claim exists under the name?"),
     R2_4(
             "After release returns, the lock MUST be free.",
             "The next waiter is notified at that moment.",

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -58,7 +59,11 @@ final class PlainBackend implements LockBackend {
         ExecutorService thread = Executors.newSingleThreadExecutor(Threads.factory("lock-tck-holder"));
         long since = System.nanoTime();
         try {
-            Optional<Handle> handle = call(thread, "tryLock", () -> lock.tryLock(claim.name(), claim.lease()));
+            Optional<Handle> handle = call(
+                    thread,
+                    "tryLock",
+                    () -> Objects.requireNonNull(
+                            lock.tryLock(claim.name(), claim.lease()), "it returned null instead of empty"));
             if (handle.isEmpty()) {
                 return Attempt.held(Duration.ofMillis(10));
             }

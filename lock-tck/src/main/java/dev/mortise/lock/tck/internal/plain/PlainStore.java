@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.plain;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
@@ -22,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** The kit's view of a {@link PlainLock}. All scenarios share three clients, because a client can be expensive. */
@@ -52,7 +54,7 @@ public final class PlainStore implements Store {
     private final boolean hasTokens;
 
     /**
-     * Opens the clients, and takes one lock to learn which of the optional methods work.
+     * Opens the clients, and takes one lock to check the adapter and to learn which of its optional methods work.
      *
      * @param timeout the longest time that a call may take
      */
@@ -79,11 +81,31 @@ public final class PlainStore implements Store {
                 Renewal renewal = probe.renew(List.of(grant));
                 extendable = !renewal.live().isEmpty() || !renewal.ended().isEmpty();
                 hasTokens = grant.token() != Event.NO_TOKEN;
+                requireNoWait(grant.claim());
             }
         } catch (Exception e) {
             close();
             throw e;
         }
+    }
+
+    /** Tries a held lock. One slow call may be the machine's fault, so only three are an error. */
+    private void requireNoWait(Claim held) {
+        Duration limit = timeout.dividedBy(20);
+        try (PlainBackend rival = new PlainBackend(title, clients.get(1), guarantees, limit)) {
+            for (int i = 0; i < 3; i++) {
+                try {
+                    rival.acquire(Claim.of(held.name(), "rival" + i, held.lease()), Duration.ZERO);
+                    return;
+                } catch (LockStoreException e) {
+                    if (!(e.getCause() instanceof TimeoutException)) {
+                        return; // Rule 0.4 reports it.
+                    }
+                }
+            }
+        }
+        throw new IllegalArgumentException(
+                title + ": tryLock waited " + limit.toMillis() + " ms for a held lock; make it return empty at once");
     }
 
     /** Whether the rule applies to a plain lock that has all optional methods. */

@@ -176,8 +176,9 @@ public final class ScenarioRunner implements AutoCloseable {
     /** The requested rules that apply but that no scenario has exercised yet. */
     private List<Rule> missing() {
         List<Rule> missing = new ArrayList<>();
-        if (findings.describeMissingResponses() != null) {
-            return missing; // The store is not responding, so longer leases would not help.
+        if (findings.describeMissingResponses() != null
+                || settings.asked().stream().anyMatch(rule -> findings.failure(rule) != null)) {
+            return missing; // The store does not respond or has a bug, so longer leases would not help.
         }
         for (Rule rule : settings.asked()) {
             boolean applies = rule.scope == Rule.Scope.ALWAYS
