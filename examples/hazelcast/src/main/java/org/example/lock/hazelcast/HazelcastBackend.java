@@ -254,7 +254,19 @@ final class HazelcastBackend implements LockBackend {
             return CompletableFuture.failedFuture(new HazelcastInstanceNotActiveException("closed"));
         }
         try {
-            return rows.submitToKey(name, step).toCompletableFuture();
+            // Wait on a plain future: after one interrupt, Hazelcast's own throws InterruptedException from every get.
+            CompletableFuture<R> result = new CompletableFuture<>();
+            rows.submitToKey(name, step)
+                    .whenCompleteAsync(
+                            (value, failure) -> {
+                                if (failure == null) {
+                                    result.complete(value);
+                                } else {
+                                    result.completeExceptionally(failure);
+                                }
+                            },
+                            Runnable::run);
+            return result;
         } catch (RuntimeException e) {
             return CompletableFuture.failedFuture(e);
         }

@@ -2,6 +2,7 @@ package org.example.lock.hazelcast;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.hazelcast.config.Config;
@@ -10,6 +11,8 @@ import com.hazelcast.core.HazelcastInstance;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -40,6 +43,24 @@ class MemberTest {
             try (Lease next = client.lock("invoice-42").tryAcquire(Duration.ofSeconds(10)).orElseThrow()) {
                 assertTrue(next.token() > lease.token());
             }
+        } finally {
+            hazelcast.getLifecycleService().terminate();
+        }
+    }
+
+    @Test
+    void releaseOutlastsAnInterrupt() {
+        HazelcastInstance hazelcast = member(HazelcastLocks.configure(new Config()));
+        try (LockBackend backend = HazelcastLocks.over(hazelcast)) {
+            assertTimeoutPreemptively(Duration.ofSeconds(30), () -> {
+                for (int i = 0; i < 20; i++) {
+                    Claim claim = Claim.of("invoice-42", "owner-" + i, Duration.ofMinutes(1));
+                    assertTrue(backend.acquire(claim, Duration.ZERO).grant().isPresent());
+                    Thread.currentThread().interrupt();
+                    assertTrue(backend.release(claim));
+                    assertTrue(Thread.interrupted());
+                }
+            });
         } finally {
             hazelcast.getLifecycleService().terminate();
         }
