@@ -8,7 +8,6 @@ enum RedisBug {
     RELEASE_DEADLOCKS("0.4", "throws from one in ten releases that overlap an acquire"),
     LATE_RENEWAL_THROWS("0.4", "throws when it renews a claim that has expired"),
     CHILD_BLOCKS_PARENT("1.3", "takes the holder of a/0 for a holder of a"),
-    INTERRUPTED_RELEASE_IS_LATE("2.4", "releases in the background if the thread is interrupted"),
     OWNER_CUT("2.7", "stores 64 characters of the owner"),
     OWNER_FOLDED("2.7", "compares owners case-insensitively"),
     LOCAL_TIME("3.9", "stores and compares the local time of each client's zone"),

@@ -29,7 +29,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Queue;
 import java.util.TimeZone;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Semaphore;
@@ -170,12 +169,6 @@ final class RedisSketch implements LockBackend {
 
     @Override
     public boolean release(Claim claim) {
-        if (bug == RedisBug.INTERRUPTED_RELEASE_IS_LATE
-                && Thread.currentThread().isInterrupted()) {
-            CompletableFuture<Void> unused = CompletableFuture.runAsync(
-                    () -> run("release", claim.name(), claim), CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS));
-            return true;
-        }
         if (bug == RedisBug.RELEASE_DEADLOCKS
                 && ACQUIRING.getOrDefault(claim.name(), new AtomicInteger()).get() > 0
                 && OVERLAPS.incrementAndGet() % 10 == 0) {

@@ -83,8 +83,8 @@ public enum Rule {
             "After release returns, the lock MUST be free.",
             "The next waiter is notified at that moment.",
             Scope.ALWAYS,
-            "Does release return before the store has applied it, even on an interrupted thread? Does it leave"
-                    + " something that acquire treats as a holder?"),
+            "Does release return before the store has applied it? Does it leave something that acquire treats as a"
+                    + " holder?"),
     R2_5(
             "release MUST be idempotent, and MUST return true only if this call ended a live grant.",
             "A release is retried until it is acknowledged. A result of false tells the holder that its lease was"

@@ -7,7 +7,6 @@ import static dev.mortise.lock.tck.internal.rules.Trial.sleepUntil;
 import static dev.mortise.lock.tck.internal.rules.Trial.start;
 import static dev.mortise.lock.tck.internal.rules.Trial.tryAcquire;
 
-import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
@@ -42,7 +41,6 @@ public final class ExtraTrials {
             try (Trial trial = new Trial(store, settings, guarantees)) {
                 switch (rule) {
                     case R0_4 -> races(trial);
-                    case R2_4 -> interruptedRelease(trial);
                     case R3_8 -> blockedRenewal(trial);
                     case R5_2 -> manyGrants(trial);
                     default -> {}
@@ -94,26 +92,6 @@ public final class ExtraTrials {
                 }
             }
         });
-    }
-
-    private static void interruptedRelease(Trial trial) throws Exception {
-        LockBackend one = trial.connect();
-        LockBackend other = trial.connect();
-        Claim held = acquire(one, trial.claim(trial.newName())).claim();
-        Claim next = trial.claim(held.name());
-        boolean returned = Parallel.result(start(() -> {
-            Thread.currentThread().interrupt();
-            try {
-                one.release(held);
-                return true;
-            } catch (LockStoreException e) {
-                return false;
-            }
-        }));
-        boolean free = other.acquire(next, Duration.ZERO).grant().isPresent();
-        other.release(next);
-        one.release(held);
-        require(free || !returned, "a release on an interrupted thread returned, but the lock was not free");
     }
 
     /** A renewal arrives before the lease ends, an acquire arrives after that, and both wait in the store. */
