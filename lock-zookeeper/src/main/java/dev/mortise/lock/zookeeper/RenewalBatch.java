@@ -25,17 +25,20 @@ final class RenewalBatch {
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
+    private final Release release;
 
-    RenewalBatch(Settings settings, Sessions sessions, Claims claims) {
+    RenewalBatch(Settings settings, Sessions sessions, Claims claims, Release release) {
         this.settings = settings;
         this.sessions = sessions;
         this.claims = claims;
+        this.release = release;
     }
 
     Renewal renew(Collection<Grant> grants) {
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
         Map<Session, Batch> batches = new LinkedHashMap<>();
+        Map<Grant, ClaimState> expired = new LinkedHashMap<>();
         if (sessions.isClosed()) {
             throw settings.failed("renew", "", StoreFailure.closed());
         }
@@ -54,8 +57,10 @@ final class RenewalBatch {
                 } else if (session.state().isExpired()) {
                     claims.drop(state);
                     ended.add(grant);
-                } else if (!state.isOver()) {
-                    Batch batch = batches.computeIfAbsent(session, Batch::new);
+                } else if (state.isOver()) {
+                    expired.put(grant, state);
+                } else {
+                    Batch batch = batches.computeIfAbsent(session, unused -> new Batch(session, expired));
                     batch.grants.add(grant);
                     batch.states.add(state);
                 }
@@ -73,6 +78,8 @@ final class RenewalBatch {
         }
         if (interrupted) {
             Thread.currentThread().interrupt();
+        } else {
+            removeExpired(expired, limit, ended);
         }
         if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
             throw settings.failed(
@@ -84,16 +91,33 @@ final class RenewalBatch {
         return Renewal.of(live, ended);
     }
 
+    /** An expired claim counts as ended only once its node is deleted. */
+    private void removeExpired(Map<Grant, ClaimState> expired, Deadline limit, List<Grant> ended) {
+        try {
+            for (Map.Entry<Grant, ClaimState> claim : expired.entrySet()) {
+                if (!limit.isOver() && release.removeWithRetries(claim.getValue(), limit, false)) {
+                    ended.add(claim.getKey());
+                }
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (StoreFailure e) {
+            // The results stay unknown, and the keeper retries the deletes.
+        }
+    }
+
     /** One session's part of a renewal. */
     private final class Batch {
         final Session session;
         final List<Grant> grants = new ArrayList<>();
         final List<ClaimState> states = new ArrayList<>();
         private final List<CompletableFuture<Reply>> replies = new ArrayList<>();
+        private final Map<Grant, ClaimState> expired;
         private long asked;
 
-        Batch(Session session) {
+        Batch(Session session, Map<Grant, ClaimState> expired) {
             this.session = session;
+            this.expired = expired;
         }
 
         /**
@@ -161,7 +185,8 @@ final class RenewalBatch {
                 }
                 synchronized (state) {
                     if (there && state.isOver()) {
-                        continue; // The claim is being removed, and does not count as ended until its node is deleted.
+                        expired.put(grant, state);
+                        continue;
                     }
                     if (there) {
                         state.renewed(since, length);

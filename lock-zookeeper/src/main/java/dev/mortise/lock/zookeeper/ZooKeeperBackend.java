@@ -115,7 +115,7 @@ final class ZooKeeperBackend implements LockBackend, ServerVersions {
         claims = new Claims(settings);
         release = new Release(settings, sessions, claims);
         acquisition = new Acquisition(settings, sessions, claims, release);
-        renewal = new RenewalBatch(settings, sessions, claims);
+        renewal = new RenewalBatch(settings, sessions, claims, release);
         keeper = new Keeper(settings, sessions, claims, release);
     }
 

@@ -31,6 +31,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.apache.zookeeper.AsyncCallback;
 import org.apache.zookeeper.CreateMode;
@@ -293,6 +294,26 @@ class ZooKeeperBackendTest {
     }
 
     // Sessions
+
+    /** Staggers the claims, so that some renewals fall between a claim's expiry and the keeper's delete. */
+    @Test
+    void aRenewalJustAfterTheExpiryReportsTheEnd() throws Exception {
+        ZooKeeperBackend backend = open();
+        Duration lease = backend.guarantees().shortestLease();
+        List<Grant> grants = new ArrayList<>();
+        for (int i = 0; i < 10; i++) {
+            grants.add(granted(backend, claim(name(), lease)));
+            LockSupport.parkNanos(7_000_000);
+        }
+        for (Grant grant : grants) {
+            long expiry = grant.since() + grant.lease().toNanos() * 65 / 64 + 2_000_000;
+            while (System.nanoTime() - expiry < 0) {
+                LockSupport.parkNanos(expiry - System.nanoTime());
+            }
+            assertThat(backend.renew(List.of(grant)).ended()).containsExactly(grant);
+            assertThat(queue(grant.name())).isEmpty();
+        }
+    }
 
     /** An expired session ends all its leases, and no lease of another session. */
     @Test
