@@ -27,8 +27,9 @@ final class Adoption {
     /** The owner that adopts a ticket. It is kept until the store responds, so that a retry is idempotent. */
     private record Heir(String owner, Alarms.Alarm forget) {}
 
-    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions options) {
+    Optional<Lease> adopt(Ticket ticket, LeaseOptions options, String newOwner) {
         context.requireHandover();
+        String ticketText = ticket.toString();
         Workers.CallerExecutor here = context.workers().here();
         CompletableFuture<Optional<Lease>> done;
         context.lock();
@@ -40,7 +41,7 @@ final class Adoption {
             // failure, or gets an empty result.
             CompletableFuture<Optional<Lease>> first = running.get(ticketText);
             done = first == null
-                    ? start(ticket, ticketText, options, here)
+                    ? start(ticket, ticketText, options, newOwner, here)
                     : first.thenApply(lease -> Optional.empty());
         } finally {
             context.unlock();
@@ -49,7 +50,7 @@ final class Adoption {
     }
 
     private CompletableFuture<Optional<Lease>> start(
-            Ticket ticket, String ticketText, LeaseOptions options, Workers.CallerExecutor here) {
+            Ticket ticket, String ticketText, LeaseOptions options, String newOwner, Workers.CallerExecutor here) {
         long now = context.now();
         long rest = ticket.untilDeadline(context.time());
         if (rest == 0) {
@@ -59,7 +60,7 @@ final class Adoption {
         Duration lease = heirLease(ticket, options, rest);
         String owner = heirs.computeIfAbsent(ticketText, text -> {
                     long keep = 2 * (context.expiryBound(heldClaim) + Nanos.of(lease));
-                    return new Heir(context.newOwner(), context.alarms().at(now + keep, () -> heirs.remove(text)));
+                    return new Heir(newOwner, context.alarms().at(now + keep, () -> heirs.remove(text)));
                 })
                 .owner();
         Claim heir = context.limited(Claim.of(ticket.name(), owner, lease), Math.min(options.holdAtMost(), rest));
@@ -120,7 +121,7 @@ final class Adoption {
         long now = context.now();
         Hold hold = new Hold(grant, context.tokens(), 0, holdAtMost, now, caller);
         if (context.isClosed() || hold.isExpired(now) || holds.outdated(grant)) {
-            undos.add(claim, hold.token(), false);
+            undos.abandon(hold);
             done.complete(Optional.empty());
             return;
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import java.time.Duration;
@@ -75,12 +76,12 @@ final class Detachment {
             }
             here.awaitUninterruptibly(renewalDone);
             if (ours) {
-                return end(hold, before);
+                return endIfRenewed(hold, before);
             }
         }
     }
 
-    private Grant end(Hold hold, Grant before) {
+    private Grant endIfRenewed(Hold hold, Grant before) {
         holds.requireHeld(hold);
         context.lock();
         try {
@@ -93,6 +94,17 @@ final class Detachment {
                         true,
                         null);
             }
+            return end(hold);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Ends the hold without a request, and returns its grant. Throws if it has already ended. */
+    Grant end(Hold hold) {
+        context.lock();
+        try {
+            holds.requireHeld(hold);
             holds.end(hold, Hold.State.DETACHED);
             long now = context.now();
             context.events()
@@ -113,8 +125,10 @@ final class Detachment {
     /** A claim that carries the hold's deadline, and that the store ends by then. */
     private Claim successor(Hold hold, Grant grant) {
         long rest = hold.limit() - context.now();
-        String owner = TicketOwners.withDeadline(
-                context.newOwner(), context.time().wallClock().plusNanos(rest));
+        String owner = Owners.tagged(
+                context.newOwner(),
+                new Owners.Tag(
+                        Owners.State.TICKET, "", context.time().wallClock().plusNanos(rest)));
         return Claim.of(
                 grant.name(), owner, context.fitLease(Duration.ofNanos(Math.min(rest, Nanos.of(grant.lease())))));
     }

@@ -5,6 +5,7 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -197,19 +198,9 @@ public final class DistributedLock {
     }
 
     /**
-     * Runs the body unless this slot or a later one was started before, by any client. This is <em>at most</em> once:
-     * the slot is marked before the body starts, so a crash or an exception does not repeat it. A slot is also skipped
-     * if the lock stays held for a call timeout, as by a previous run.
+     * As {@link Job#atMostOnce} without patience. That method also tells a finished slot from a blocked one.
      *
-     * <p>The {@linkplain #mark() mark} never expires, so use one name per job, of at most 500 bytes. The other acquire
-     * methods ignore it.
-     *
-     * @param slot the scheduled time, to the millisecond, which must be the same for all callers. Do not round the
-     *     current time down: a timer that fires early would get the previous slot
      * @return false if the body was not run
-     * @throws IllegalStateException if the store keeps no marks, or the mark is more than a day in the future
-     * @throws LockStoreException if the store did not respond; the body has not run, but the slot may be marked
-     * @throws LeaseLostException as {@link #run}
      */
     public <E extends Exception> boolean tryRunOnce(Instant slot, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
@@ -217,8 +208,7 @@ public final class DistributedLock {
     }
 
     /**
-     * As {@link #tryRunOnce}, but runs the body unless a run was started less than its interval ago. The interval is
-     * measured by the callers' wall clocks. For a job on a timer, choose one that is shorter than the timer's period.
+     * As {@link Job#atMostEvery} without patience.
      *
      * @param interval zero respects the mark without moving it, and does not retry a held lock
      */
@@ -230,20 +220,22 @@ public final class DistributedLock {
 
     /** As {@link #tryRunOnce}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
-        return recipes.marks().acquireOnce(name, options(), slot);
+        Job job = recipes.job(name, options());
+        return job.admit(job.due(slot), 0, true).lease();
     }
 
     /** As {@link #tryRunAtMostEvery}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
-        return recipes.marks().acquireAtMostEvery(name, options(), interval);
+        Job job = recipes.job(name, options());
+        return job.admit(job.due(interval), 0, true).lease();
     }
 
-    /** The last slot that was started, or the end of the last interval; empty if the job has never run. */
+    /** The last slot that was marked, or the end of the last interval; empty if this name's {@link Job} has never run. */
     public Optional<Instant> mark() {
         return recipes.marks().get(name);
     }
 
-    /** Raises the mark, so that the job is skipped for at least this long from now. Call it while holding the lock. */
+    /** Raises the mark, so that the job is skipped for at least this long from now. A run in progress continues. */
     public void skipFor(Duration time) {
         recipes.marks().skipFor(name, time);
     }
@@ -255,7 +247,7 @@ public final class DistributedLock {
 
     /** Returns a view of this lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
     public ThreadLock asLock() {
-        return new ThreadLock(engine, recipes.threadHolds(), name, options());
+        return recipes.threadLock(name, options());
     }
 
     /**
@@ -264,7 +256,20 @@ public final class DistributedLock {
      */
     public Election elect(LockBody<?> body) {
         Objects.requireNonNull(body, "body");
-        return electWith(held -> TermThread.start(engine, held, body));
+        return electWith(held -> TermThread.start(engine, held, body, null));
+    }
+
+    /**
+     * As {@link #elect(LockBody)}, for a leader that works on other threads. {@code gained} starts the work and returns,
+     * and the term continues. {@code lost} must stop the work and wait for it: the lock is released when it returns.
+     *
+     * <p>Both run on the term's thread. Each {@code gained} is followed by one {@code lost}, also if it throws, which ends
+     * the term. The end of a term interrupts {@code gained} if it still runs, and never interrupts {@code lost}.
+     */
+    public Election elect(LockBody<?> gained, LockBody<?> lost) {
+        Objects.requireNonNull(gained, "gained");
+        Objects.requireNonNull(lost, "lost");
+        return electWith(held -> TermThread.start(engine, held, gained, lost));
     }
 
     /** Lets a simulation supply a scripted {@link Term}. */
@@ -273,6 +278,17 @@ public final class DistributedLock {
         Election election = new Election(engine, recipes.inspection(), name, options(), startTerm);
         election.campaign();
         return election;
+    }
+
+    /** As {@link LockSet#tryReserve(Duration)}, for this name. */
+    public Optional<Reservation> tryReserve(Duration time) throws InterruptedException {
+        return recipes.all(List.of(name), options()).tryReserve(time);
+    }
+
+    /** As {@link LockSet#tryReserve(Duration, Reservation.Opening)}, for this name. */
+    public <E extends Exception> Optional<Reservation> tryReserve(Duration time, Reservation.Opening<E> opening)
+            throws E, InterruptedException {
+        return recipes.all(List.of(name), options()).tryReserve(time, opening);
     }
 
     /**
@@ -287,7 +303,7 @@ public final class DistributedLock {
      * @throws IllegalStateException if the store has no hand-over
      */
     public Optional<Lease> adopt(String ticket) {
-        return engine.adopt(parse(ticket), ticket, options());
+        return engine.adopt(parse(ticket), options(), engine.context().newOwner());
     }
 
     /**

@@ -55,7 +55,7 @@ public final class Election implements AutoCloseable {
     private @Nullable CompletableFuture<Optional<Lease>> campaign;
     private @Nullable Leadership current;
     private boolean steppingDown;
-    private boolean closed;
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
 
     Election(Engine engine, Inspection inspection, String name, LeaseOptions options, Function<Lease, Term> startTerm) {
         this.engine = engine;
@@ -104,7 +104,7 @@ public final class Election implements AutoCloseable {
         Leadership last;
         CompletableFuture<?> pending;
         synchronized (monitor) {
-            closed = true;
+            closed.complete(null);
             resign();
             last = current;
             pending = campaign;
@@ -121,10 +121,33 @@ public final class Election implements AutoCloseable {
         }
     }
 
+    /**
+     * Waits until this election or its client is closed, and the last term has ended. A {@code main} method calls it to
+     * keep the process alive, because an election has only daemon threads.
+     *
+     * @throws IllegalStateException on the leader's own thread, which would wait for itself
+     */
+    public void await() throws InterruptedException {
+        if (term().filter(Term::isCaller).isPresent()) {
+            throw new IllegalStateException("a leader cannot wait for the end of its own election; return instead");
+        }
+        context.await(CompletableFuture.anyOf(closed, context.closed()), Nanos.FOREVER);
+        Optional<Term> last = term();
+        if (last.isPresent()) {
+            context.await(last.get().ended(), Nanos.FOREVER);
+        }
+    }
+
+    private Optional<Term> term() {
+        synchronized (monitor) {
+            return Optional.ofNullable(current).map(Leadership::term);
+        }
+    }
+
     void campaign() {
         CompletableFuture<Optional<Lease>> next;
         synchronized (monitor) {
-            if (closed || !context.isOpen()) {
+            if (closed.isDone() || !context.isOpen()) {
                 return;
             }
             try {
@@ -147,7 +170,7 @@ public final class Election implements AutoCloseable {
         Term term = null;
         Throwable failure = null;
         synchronized (monitor) {
-            if (!closed) {
+            if (!closed.isDone()) {
                 try {
                     term = startTerm.apply(lease);
                     current = new Leadership(lease, term);
@@ -189,7 +212,7 @@ public final class Election implements AutoCloseable {
     private void campaignLater(@Nullable Throwable failure) {
         synchronized (monitor) {
             current = null;
-            if (closed || !context.isOpen()) {
+            if (closed.isDone() || !context.isOpen()) {
                 return;
             }
             schedule(Duration.ofNanos(context.nextDelay(backoff)), this::campaign);

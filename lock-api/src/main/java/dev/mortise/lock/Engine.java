@@ -1,9 +1,12 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.Holder;
 import java.time.Duration;
+import java.util.Iterator;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -64,8 +67,23 @@ final class Engine {
         return waiters.acquireAsync(name, options, patience);
     }
 
-    Optional<Lease> adopt(Ticket ticket, String ticketText, LeaseOptions options) {
-        return adoption.adopt(ticket, ticketText, options);
+    Optional<Lease> adopt(Ticket ticket, LeaseOptions options, String newOwner) {
+        return adoption.adopt(ticket, options, newOwner);
+    }
+
+    /** Ends the lease without a request. The caller must replace or {@linkplain #undo release} its claim. */
+    Grant stopRenewing(Lease lease) {
+        return detachment.end(holdOf(lease));
+    }
+
+    /** Releases a claim in the background, and again later in case a request for it is still in flight. */
+    void undo(Claim claim) {
+        context.lock();
+        try {
+            undos.add(claim, 0, true);
+        } finally {
+            context.unlock();
+        }
     }
 
     Holder withLeaseToken(String name, Holder holder) {
@@ -204,13 +222,38 @@ final class Engine {
                 });
     }
 
+    interface Action<E extends Exception> {
+        void run() throws E;
+    }
+
+    /** As {@link #call}, nested in each lease, so that a closing client keeps every name until the body returns. */
+    <E extends Exception> void run(Leases leases, Action<E> body) throws E {
+        try (leases) {
+            runInside(leases.iterator(), body);
+        }
+    }
+
+    private <E extends Exception> void runInside(Iterator<Lease> rest, Action<E> body) throws E {
+        if (rest.hasNext()) {
+            boolean unused = this.<E>runIfPresent(Optional.of(rest.next()), lease -> runInside(rest, body));
+        } else {
+            body.run();
+        }
+    }
+
     /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
     void enterBody(Lease lease) {
-        shutdown.enterBody(holdOf(lease));
+        List<Lease> parts = lease.control() instanceof DerivedLease derived ? derived.parts() : List.of(lease);
+        try {
+            shutdown.enterBody(lease, parts.stream().map(Engine::holdOf).toList());
+        } catch (LeaseLostException e) {
+            lease.close();
+            throw e;
+        }
     }
 
     void exitBody(Lease lease) {
-        shutdown.exitBody(holdOf(lease));
+        shutdown.exitBody(lease);
     }
 
     static void requireNotLost(Lease lease) {
@@ -302,6 +345,11 @@ final class Engine {
         @Override
         public void onLoss(Lease lease, Consumer<? super Loss> callback) {
             holds.onLoss(hold, lease, callback);
+        }
+
+        @Override
+        public void unsubscribe(Consumer<? super Loss> callback) {
+            holds.unsubscribe(hold, callback);
         }
 
         @Override

@@ -43,7 +43,7 @@ final class EngineContext {
 
     private final ReentrantLock mutex = new ReentrantLock();
     private final Alarms alarms;
-    private boolean closed;
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
 
     EngineContext(
             String store,
@@ -142,14 +142,18 @@ final class EngineContext {
         await(new CompletableFuture<>(), Nanos.earlier(now + nextDelay(backoff), end) - now);
     }
 
-    /** Requires the mutex. */
     boolean isClosed() {
-        return closed;
+        return closed.isDone();
     }
 
     /** Requires the mutex. */
     void markClosed() {
-        closed = true;
+        closed.complete(null);
+    }
+
+    /** Completes under the mutex. */
+    CompletableFuture<Void> closed() {
+        return closed;
     }
 
     IllegalStateException closedException() {
@@ -157,12 +161,7 @@ final class EngineContext {
     }
 
     boolean isOpen() {
-        mutex.lock();
-        try {
-            return !closed;
-        } finally {
-            mutex.unlock();
-        }
+        return !isClosed();
     }
 
     void requireOpen() {
@@ -172,11 +171,15 @@ final class EngineContext {
     }
 
     void requireHandover() {
+        requireHandover("hand a lease over", "keep a reservation row with a deadline and lock only to change it");
+    }
+
+    void requireHandover(String purpose, String alternative) {
         if (!guarantees.outlivesClient()) {
-            throw new IllegalStateException(store + " cannot hand a lease over: "
+            throw new IllegalStateException(store + " cannot " + purpose + ": "
                     + guarantees.whyNoHandover().orElse("its backend does not declare outlivesClient")
                     + ". Use Redis, etcd or a database such as jdbc:sqlite for this lock (LockStores.withHandover"
-                    + " selects one), or keep a reservation row with a deadline and lock only to change it");
+                    + " selects one), or " + alternative);
         }
     }
 
@@ -215,7 +218,7 @@ final class EngineContext {
     private void ring(long target) {
         mutex.lock();
         try {
-            if (!closed) {
+            if (isOpen()) {
                 alarms.ringDue(target);
             }
         } finally {

@@ -194,8 +194,12 @@ final class HoldTable {
 
     private void lose(Hold hold, Loss.Reason reason) {
         notifyLoss(hold, new Loss(hold.claim().name(), hold.token(), reason, context.store()));
-        // Even a revoked claim is released, because the backend may still keep a connection for it.
-        undos.add(hold.claim(), hold.token(), false);
+        if (reason == Loss.Reason.REVOKED) {
+            // The backend may still keep a connection for the claim.
+            undos.add(hold.claim(), hold.token(), false);
+        } else {
+            undos.abandon(hold);
+        }
         onFreed.accept(hold.claim().name());
     }
 
@@ -276,6 +280,15 @@ final class HoldTable {
             if (isHeld(hold) || loss(hold).isPresent()) {
                 hold.lossSignal().subscribe(lease, callback, context.workers().waiting());
             }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void unsubscribe(Hold hold, Consumer<? super Loss> callback) {
+        context.lock();
+        try {
+            hold.lossSignal().unsubscribe(callback);
         } finally {
             context.unlock();
         }

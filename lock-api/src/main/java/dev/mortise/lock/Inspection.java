@@ -10,7 +10,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** Reads who holds locks, without changing the store. */
+/** Reads who holds locks. */
 final class Inspection {
     private final Engine engine;
     private final EngineContext context;
@@ -25,6 +25,35 @@ final class Inspection {
     Optional<Holder> holder(String name) {
         context.requireOpen();
         return backend.holder(name).map(holder -> engine.withLeaseToken(name, holder));
+    }
+
+    /** As {@link #holder}, but with the store's own token, which an adopt needs. */
+    Optional<Holder> claim(String name) {
+        context.requireOpen();
+        return backend.holder(name);
+    }
+
+    /** A lease, or the claim that is in its way. Both are empty if the store shows no claim. */
+    record Tried(Optional<Lease> lease, Optional<Holder> claim) {}
+
+    /**
+     * Tries to acquire until it succeeds or finds a holder. A refusal without a holder does not mean that another caller
+     * is doing the work: the lock was just released, competing claims all lost, or a crash has left a quarantine, which
+     * refuses the next caller however late it comes.
+     */
+    Tried acquireOrFindHolder(String name, LeaseOptions options) throws InterruptedException {
+        long quarantine = context.guarantees().quarantines()
+                ? Nanos.of(context.guarantees().freedWithin(options.lease()))
+                : 0;
+        Patience limit = new Patience(context, context.callTimeout() + quarantine);
+        while (true) {
+            Optional<Lease> lease = engine.acquire(name, options, false, 0);
+            Optional<Holder> claim = lease.isPresent() ? Optional.empty() : claim(name);
+            if (lease.isPresent() || claim.isPresent() || limit.isOver()) {
+                return new Tried(lease, claim);
+            }
+            limit.pause();
+        }
     }
 
     SortedMap<String, Holder> holders(String prefix, int limit) {

@@ -55,6 +55,8 @@ public final class Lease implements AutoCloseable {
 
         void onLoss(Lease lease, Consumer<? super Loss> callback);
 
+        default void unsubscribe(Consumer<? super Loss> callback) {}
+
         CompletableFuture<Loss> lost(Lease lease);
 
         boolean release();
@@ -164,7 +166,8 @@ public final class Lease implements AutoCloseable {
      * @throws LeaseLostException if the lease was lost
      * @throws LockStoreException if the store did not respond. If the renewal failed, the lease continues; after a
      *     later failure the lock is released. {@link #isHeld()} tells which
-     * @throws IllegalStateException if it was released or detached before, or if the store has no hand-over
+     * @throws IllegalStateException if it was released or detached before, if the store has no hand-over, or if the
+     *     lease is from a {@link SharedLock}, a {@link Reservation} or {@link Once}
      */
     @CheckReturnValue
     public String detach() {
@@ -173,6 +176,11 @@ public final class Lease implements AutoCloseable {
 
     Optional<Loss> loss() {
         return control.loss();
+    }
+
+    /** False for a lease that is held, or that its holder has ended. */
+    boolean isLost() {
+        return !isHeld() && loss().isPresent();
     }
 
     @Override

@@ -9,6 +9,10 @@ import java.time.Duration;
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
  */
 record LeaseOptions(Duration lease, long holdAtMost) {
+    LeaseOptions withLease(Duration other) {
+        return new LeaseOptions(other, holdAtMost);
+    }
+
     /** Checks a user's patience, and converts it to nanoseconds. */
     static long patience(Duration patience) {
         if (patience.isNegative()) {

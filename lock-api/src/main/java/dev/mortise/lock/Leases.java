@@ -1,20 +1,41 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.spi.Claim;
+import java.util.Collection;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /**
- * The leases of a {@link LockSet}. Each name has its own token; the set has none. If one lease is lost, the others stay
+ * The leases of a {@link LockSet}, a {@link Reservation} or several {@link Permits}. Each name has its own token; the set has none. If one lease is lost, the others stay
  * held until {@link #close()}. Thread-safe.
  */
-public final class Leases implements AutoCloseable {
+public final class Leases implements AutoCloseable, Iterable<Lease> {
+    private static final int MOST_NAMES = 32;
+
     private final List<Lease> leases;
 
     Leases(List<Lease> leases) {
         this.leases = List.copyOf(leases);
+    }
+
+    /** Checks the names of a set. All versions of Mortise must use this order, or their clients can deadlock each other. */
+    static List<String> sorted(Collection<String> names) {
+        List<String> sorted =
+                names.stream().map(Claim::requireName).distinct().sorted().toList();
+        if (sorted.isEmpty() || sorted.size() > MOST_NAMES) {
+            throw new IllegalArgumentException("a set must have 1 to " + MOST_NAMES + " different names, not "
+                    + sorted.size() + "; for more, lock one name that stands for all of them");
+        }
+        return sorted;
+    }
+
+    /** The leases in the order of their acquisition, which for a set is that of their names. */
+    @Override
+    public Iterator<Lease> iterator() {
+        return leases.iterator();
     }
 
     /**
@@ -58,10 +79,6 @@ public final class Leases implements AutoCloseable {
         for (int i = leases.size() - 1; i >= 0; i--) {
             leases.get(i).close();
         }
-    }
-
-    List<Lease> inOrder() {
-        return leases;
     }
 
     @Override

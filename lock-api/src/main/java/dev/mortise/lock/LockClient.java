@@ -139,7 +139,7 @@ public final class LockClient implements AutoCloseable {
      * @param names 1 to 32 different names, in any order; repeated ones count once
      */
     public LockSet all(Collection<String> names) {
-        return new LockSet(engine, names, new LeaseOptions(lease, Nanos.FOREVER));
+        return recipes.all(names, options());
     }
 
     /** As {@link #all(Collection)}. */
@@ -153,7 +153,41 @@ public final class LockClient implements AutoCloseable {
      * @param count 1 to 32
      */
     public Permits permits(String name, int count) {
-        return new Permits(engine, recipes.permitQueues(), name, count, new LeaseOptions(lease, Nanos.FOREVER));
+        return recipes.permits(name, count, options());
+    }
+
+    /** A lock for many readers or one writer. Does no I/O. */
+    public SharedLock shared(String name) {
+        return recipes.shared(name, options());
+    }
+
+    /** A scheduled job. It uses the lock and the mark of this name. Does no I/O. */
+    public Job job(String name) {
+        return recipes.job(Claim.requireName(name), options());
+    }
+
+    /**
+     * Work whose success is remembered for a time. Does no I/O.
+     *
+     * @param memory how long; at most the store's longest lease
+     * @throws IllegalStateException if the store has no hand-over
+     */
+    public Once once(String name, Duration memory) {
+        return recipes.once(name, memory, options());
+    }
+
+    /**
+     * The reservation with this {@linkplain Reservation#id() id}, whether or not it has ended. Does no I/O.
+     *
+     * @throws IllegalArgumentException if the id is damaged
+     * @throws IllegalStateException if the store has no hand-over
+     */
+    public Reservation reservation(String id) {
+        return recipes.reservation(id, options());
+    }
+
+    private LeaseOptions options() {
+        return new LeaseOptions(lease, Nanos.FOREVER);
     }
 
     /**
@@ -180,8 +214,9 @@ public final class LockClient implements AutoCloseable {
 
     /**
      * Takes a lock from a holder that is stuck, without ever admitting a second holder. The holder loses its lease at
-     * its next renewal, and the lock stays closed for one more full lease, whether or not this client stays open. A
-     * ticket with a deadline has no holder, so its lock is freed at once.
+     * its next renewal, and the lock stays closed for one more full lease, whether or not this client stays open. No
+     * process relies on a ticket with a deadline, an idle {@link Reservation} or the record of {@link Once}, so their
+     * locks are freed at once.
      *
      * @param owner the {@link Holder#owner()} to remove; a later holder is left alone
      * @return the time within which the lock is free, or empty if that owner does not hold it. A {@linkplain

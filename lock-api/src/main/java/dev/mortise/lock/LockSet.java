@@ -23,8 +23,6 @@ import java.util.Optional;
  */
 @CheckReturnValue
 public final class LockSet {
-    private static final int MOST_NAMES = 32;
-
     /** Work to be done while all names are held. */
     @FunctionalInterface
     public interface Body<E extends Exception> {
@@ -32,23 +30,21 @@ public final class LockSet {
     }
 
     private final Engine engine;
+    private final Reservations reservations;
     private final List<String> names;
     private final LeaseOptions options;
 
-    LockSet(Engine engine, Collection<String> names, LeaseOptions options) {
+    LockSet(Engine engine, Reservations reservations, Collection<String> names, LeaseOptions options) {
         this.engine = engine;
-        // All versions of Mortise must use this order, or their clients can deadlock each other.
-        this.names = names.stream().map(Claim::requireName).distinct().sorted().toList();
+        this.reservations = reservations;
+        this.names = Leases.sorted(names);
         this.options = options;
-        if (this.names.isEmpty() || this.names.size() > MOST_NAMES) {
-            throw new IllegalArgumentException("a set must have 1 to " + MOST_NAMES + " different names, not "
-                    + this.names.size() + "; for more, lock one name that stands for all of them");
-        }
     }
 
     /** Returns this set with another lease length; see {@link DistributedLock#withLease}. */
     public LockSet withLease(Duration lease) {
-        return new LockSet(engine, names, new LeaseOptions(engine.context().requireLease(lease), options.holdAtMost()));
+        return new LockSet(
+                engine, reservations, names, options.withLease(engine.context().requireLease(lease)));
     }
 
     /** Tries each name once, and returns empty if one of them is held. */
@@ -73,7 +69,8 @@ public final class LockSet {
     /** As {@link DistributedLock#run}: throws after the body if any lease was lost. */
     public <E extends Exception> void run(Body<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        run(acquire(), body);
+        Leases leases = acquire();
+        engine.<E>run(leases, () -> body.run(leases));
     }
 
     /** As {@link #run}, but returns false if the names were not acquired within {@code patience}. */
@@ -81,24 +78,34 @@ public final class LockSet {
         Objects.requireNonNull(body, "body");
         Optional<Leases> leases = tryAcquire(patience);
         if (leases.isPresent()) {
-            run(leases.get(), body);
+            engine.<E>run(leases.get(), () -> body.run(leases.get()));
         }
         return leases.isPresent();
     }
 
-    private <E extends Exception> void run(Leases leases, Body<E> body) throws E {
-        try (leases) {
-            boolean unused = runInside(leases, 0, body);
-        }
+    /**
+     * Reserves all names for this long, or none of them. It tries each name once.
+     *
+     * @return empty if a name is held or reserved
+     * @throws IllegalStateException if the store has no hand-over
+     * @throws IllegalArgumentException if the time is not positive, or longer than the store's longest lease
+     * @throws LockStoreException if the store did not respond; the client releases the names
+     */
+    public Optional<Reservation> tryReserve(Duration time) throws InterruptedException {
+        return tryReserve(time, (id, leases) -> true);
     }
 
-    /** Nests the body in each lease, so that a closing client keeps every name until the body returns. */
-    private <E extends Exception> boolean runInside(Leases leases, int index, Body<E> body) throws E {
-        if (index == names.size()) {
-            body.run(leases);
-            return true;
-        }
-        return engine.<Boolean, E>call(leases.inOrder().get(index), lease -> runInside(leases, index + 1, body));
+    /**
+     * As {@link #tryReserve(Duration)}, but first runs {@code opening} under ordinary leases of the names. If it returns
+     * false or throws, the names are free again at once. The time counts from its end.
+     */
+    public <E extends Exception> Optional<Reservation> tryReserve(Duration time, Reservation.Opening<E> opening)
+            throws E, InterruptedException {
+        Objects.requireNonNull(opening, "opening");
+        ReservationId id = ReservationId.create(names);
+        return reservations.reserve(id, time, options, opening)
+                ? Optional.of(new Reservation(reservations, id, options, 0))
+                : Optional.empty();
     }
 
     private Optional<Leases> acquire(long patience) throws InterruptedException {

@@ -30,6 +30,11 @@ public final class Loss implements Serializable {
         return new Loss(name, token, Reason.REVOKED, store, true);
     }
 
+    /** This loss, as that of a lease which depends on the lost one. */
+    Loss of(String name, long token) {
+        return new Loss(name, token, reason, store, clientClosed);
+    }
+
     /** How a lease can be lost. */
     public enum Reason {
         /** The deadline passed without a confirmed renewal. The store may still have the claim, or a new holder. */

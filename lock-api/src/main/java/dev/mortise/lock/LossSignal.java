@@ -37,6 +37,13 @@ final class LossSignal {
         }
     }
 
+    void unsubscribe(Consumer<? super Loss> callback) {
+        callbacks.remove(callback);
+        if (callbacks.isEmpty() && future == null) {
+            retained = null;
+        }
+    }
+
     CompletableFuture<Loss> future(Lease lease) {
         if (loss != null) {
             return CompletableFuture.completedFuture(loss);

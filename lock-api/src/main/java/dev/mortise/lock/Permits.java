@@ -1,13 +1,13 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
-import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 
 /**
  * A limit of {@code n} holders at a time. Immutable and thread-safe.
@@ -16,66 +16,52 @@ import java.util.concurrent.TimeUnit;
  * has its own sequence of tokens, so fence by {@link Lease#name()}. If clients disagree on {@code n}, the largest
  * applies.
  *
- * <p>Waiters poll, at least every 250 ms, and those of different clients are served in no particular order. Interrupts
- * and errors are those of {@link DistributedLock}.
+ * <p>No waiter starves. The threads of one client wait in order, and clients take turns; the waiter whose turn it is
+ * polls, at least every 250 ms, and new callers leave a free permit to it. Interrupts and errors are those of {@link
+ * DistributedLock}.
  */
 @CheckReturnValue
 public final class Permits {
-    private static final int MOST = 32;
-    private static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(250);
-
     private final Engine engine;
-    private final EngineContext context;
-    private final PermitQueues queues;
-    private final String name;
-    private final int count;
-    private final LeaseOptions options;
+    private final Inspection inspection;
+    private final PermitLocks locks;
+    private final Gate gate;
 
-    Permits(Engine engine, PermitQueues queues, String name, int count, LeaseOptions options) {
-        if (count < 1 || count > MOST) {
-            throw new IllegalArgumentException("the number of permits must be 1 to " + MOST + ", not " + count
-                    + "; for more, divide the work among several names");
-        }
-        this.engine = engine;
-        this.context = engine.context();
-        this.queues = queues;
-        this.name = Claim.requireName(name);
-        this.count = count;
-        this.options = options;
-        Claim.requireName(permit(name, count - 1));
-    }
-
-    private static String permit(String name, int index) {
-        return name + "#permit-" + index;
+    Permits(Inspection inspection, PermitLocks locks, Gate gate) {
+        this.engine = locks.engine();
+        this.inspection = inspection;
+        this.locks = locks;
+        this.gate = gate;
     }
 
     /** Returns these permits with another lease length; see {@link DistributedLock#withLease}. */
     public Permits withLease(Duration lease) {
-        return new Permits(
-                engine, queues, name, count, new LeaseOptions(context.requireLease(lease), options.holdAtMost()));
+        PermitLocks changed = locks.withLease(lease);
+        return new Permits(inspection, changed, gate.with(changed.options()));
     }
 
-    /** Tries each permit once, and returns empty if all are held. */
+    /** Tries each permit once. Returns empty if all are held, or the last free one is left to a waiter. */
     public Optional<Lease> tryAcquire() throws InterruptedException {
-        int first = context.randomIndex(count);
-        for (int i = 0; i < count; i++) {
-            Optional<Lease> lease = engine.acquire(permit(name, (first + i) % count), options, false, 0);
-            if (lease.isPresent()) {
-                return lease;
-            }
+        if (gate.isClosed()
+                && locks.names().stream()
+                                .filter(name -> inspection.claim(name).isEmpty())
+                                .limit(2)
+                                .count()
+                        < 2) {
+            return Optional.empty();
         }
-        return Optional.empty();
+        List<Lease> held = new ArrayList<>();
+        return locks.scan(held, 1) ? Optional.of(held.get(0)) : Optional.empty();
     }
 
     /** Waits for at most {@code patience} and one more scan, and returns empty if all permits were still held. */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return acquire(LeaseOptions.patience(patience));
+        return acquireOne(LeaseOptions.patience(patience));
     }
 
     /** Waits until a permit is free, unless the store stays unavailable for the outage limit. */
     public Lease acquire() throws InterruptedException {
-        return acquire(Nanos.FOREVER).orElseThrow();
+        return acquireOne(Nanos.FOREVER).orElseThrow();
     }
 
     /** As {@link DistributedLock#run}, with one permit. */
@@ -84,55 +70,62 @@ public final class Permits {
         boolean unused = engine.runIfPresent(Optional.of(acquire()), body);
     }
 
-    /** As {@link #run}, but returns false if no permit was acquired within {@code patience}. */
+    /** As {@link #run(LockBody)}, but returns false if no permit was acquired within {@code patience}. */
     public <E extends Exception> boolean tryRun(Duration patience, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
         return engine.runIfPresent(tryAcquire(patience), body);
     }
 
-    private Optional<Lease> acquire(long patience) throws InterruptedException {
-        long start = context.now();
-        PermitQueues.Queue queue = queues.join(name);
-        try {
-            if (!queue.awaitHead(patience)) {
-                // Only the store can tell whether the permits are held or it is unavailable.
-                return tryAcquire();
-            }
-            try {
-                return poll(queue, start, patience);
-            } finally {
-                queue.leaveHead();
-            }
-        } finally {
-            queues.leave(name);
+    /**
+     * Acquires several permits, or none. Callers that hold no permit yet cannot deadlock each other.
+     *
+     * @param wanted 1 to {@code n}
+     */
+    public Optional<Leases> tryAcquire(int wanted, Duration patience) throws InterruptedException {
+        if (wanted < 1 || wanted > locks.count()) {
+            throw new IllegalArgumentException(
+                    "cannot acquire " + wanted + " of " + this + "; ask for 1 to " + locks.count());
         }
+        return wanted == 1
+                ? tryAcquire(patience).map(lease -> new Leases(List.of(lease)))
+                : collect(wanted, new Patience(engine.context(), LeaseOptions.patience(patience)));
     }
 
-    /** Never waits for one permit, because another may become free first. */
-    private Optional<Lease> poll(PermitQueues.Queue queue, long start, long patience) throws InterruptedException {
-        long end = start + patience;
-        Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
-        while (true) {
-            try {
-                Optional<Lease> lease = tryAcquire();
-                queue.responded();
-                if (lease.isPresent() || Nanos.reached(context.now(), end)) {
-                    return lease;
-                }
-            } catch (LockStoreException e) {
-                long now = context.now();
-                long giveUp =
-                        patience == Nanos.FOREVER ? Nanos.later(queue.failed(now), start) + context.outageLimit() : end;
-                if (!e.isTransient() || context.outageLimit() == 0 || Nanos.reached(now, giveUp)) {
-                    throw e;
-                }
-            }
-            context.pause(backoff, end);
+    /** As {@link #run(LockBody)}, with several permits. */
+    public <E extends Exception> void run(int wanted, LockSet.Body<E> body) throws E, InterruptedException {
+        boolean unused = tryRun(wanted, Duration.ofNanos(Nanos.FOREVER), body);
+    }
+
+    /** As {@link #tryRun(Duration, LockBody)}, with several permits. */
+    public <E extends Exception> boolean tryRun(int wanted, Duration patience, LockSet.Body<E> body)
+            throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        Optional<Leases> leases = tryAcquire(wanted, patience);
+        if (leases.isPresent()) {
+            engine.<E>run(leases.get(), () -> body.run(leases.get()));
         }
+        return leases.isPresent();
+    }
+
+    private Optional<Lease> acquireOne(long nanos) throws InterruptedException {
+        Patience patience = new Patience(engine.context(), nanos);
+        if (nanos == 0 || !gate.hasLocalCallers()) {
+            Optional<Lease> lease = patience.retrying(this::tryAcquire);
+            if (lease.isPresent() || nanos == 0) {
+                return lease;
+            }
+        }
+        Optional<Leases> leases = collect(1, patience);
+        // A crashed waiter may have blocked the gate.
+        return leases.isPresent() ? Optional.of(leases.get().iterator().next()) : tryAcquire();
+    }
+
+    private Optional<Leases> collect(int wanted, Patience patience) throws InterruptedException {
+        return gate.pass(patience, passage -> locks.collect(wanted, patience, passage));
     }
 
     @Override
     public String toString() {
-        return count + " permits of '" + Claim.printable(name) + "' in " + engine.store();
+        return locks.count() + " permits of '" + Claim.printable(locks.name()) + "' in " + engine.store();
     }
 }

@@ -1,15 +1,79 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
+import java.time.Duration;
+import java.util.Collection;
 
-/** The per-client parts that are built on top of the engine. */
-record Recipes(Engine engine, Marks marks, Inspection inspection, ThreadHolds threadHolds, PermitQueues permitQueues) {
+/** The per-client parts that are built on top of the engine, and the factories of the types that use them. */
+final class Recipes {
+    private final Engine engine;
+    private final Marks marks;
+    private final Inspection inspection;
+    private final DetachedClaims detachedClaims;
+    private final Reservations reservations;
+    private final ThreadHolds threadHolds = new ThreadHolds();
+    private final GateQueues gateQueues = new GateQueues();
+    private final ReadPermits readPermits = new ReadPermits();
+
     Recipes(Engine engine, LockBackend backend) {
-        this(
+        this.engine = engine;
+        marks = new Marks(engine.context(), backend);
+        inspection = new Inspection(engine, backend);
+        detachedClaims = new DetachedClaims(engine, backend);
+        reservations = new Reservations(engine, inspection, detachedClaims);
+    }
+
+    Engine engine() {
+        return engine;
+    }
+
+    Marks marks() {
+        return marks;
+    }
+
+    Inspection inspection() {
+        return inspection;
+    }
+
+    Job job(String name, LeaseOptions options) {
+        return new Job(engine, marks, inspection, name, options);
+    }
+
+    Once once(String name, Duration memory, LeaseOptions options) {
+        return new Once(engine, inspection, detachedClaims, name, memory, options);
+    }
+
+    LockSet all(Collection<String> names, LeaseOptions options) {
+        return new LockSet(engine, reservations, names, options);
+    }
+
+    Reservation reservation(String id, LeaseOptions options) {
+        reservations.requireSupported();
+        return new Reservation(reservations, ReservationId.parse(id), options, 0);
+    }
+
+    ThreadLock threadLock(String name, LeaseOptions options) {
+        return new ThreadLock(
                 engine,
-                new Marks(engine, backend),
-                new Inspection(engine, backend),
-                new ThreadHolds(),
-                new PermitQueues());
+                threadHolds,
+                new ThreadHolds.Key("reentrant", name),
+                patience -> engine.acquire(name, options, true, patience));
+    }
+
+    Permits permits(String name, int count, LeaseOptions options) {
+        return new Permits(
+                inspection,
+                new PermitLocks(engine, name, count, options),
+                new Gate(engine, inspection, gateQueues, name, name + "#gate", options));
+    }
+
+    SharedLock shared(String name, LeaseOptions options) {
+        String gate = Claim.requireName(name) + "#shared";
+        return new SharedLock(
+                threadHolds,
+                readPermits,
+                new PermitLocks(engine, gate, PermitLocks.MOST, options),
+                new Gate(engine, inspection, gateQueues, gate, gate, options));
     }
 }

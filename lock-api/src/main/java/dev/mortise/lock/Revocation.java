@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
@@ -39,8 +40,7 @@ final class Revocation {
         Grant held = Claim.of(name, owner, lease).granted(lease, holder.token(), context.now());
         // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
         return backend.adopt(held, Claim.of(name, context.newOwner(), lease)).map(heir -> {
-            if (TicketOwners.deadline(owner).isPresent()) {
-                // The claim belonged to a ticket that was not adopted, so no process relies on it.
+            if (Owners.isDetached(owner)) {
                 boolean unused = backend.release(heir.claim());
                 return Duration.ZERO;
             }

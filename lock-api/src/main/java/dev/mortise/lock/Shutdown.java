@@ -13,10 +13,10 @@ import java.util.concurrent.CompletableFuture;
  * and body have returned, or else at its deadline.
  */
 final class Shutdown {
-    private record Body(Thread thread, CompletableFuture<Void> returned) {}
+    private record Body(Thread thread, List<Hold> holds, CompletableFuture<Void> returned) {}
 
     /** Guarded by the engine's mutex. */
-    private final Map<Hold, Body> bodies = new HashMap<>();
+    private final Map<Lease, Body> bodies = new HashMap<>();
 
     private final EngineContext context;
     private final Undos undos;
@@ -33,20 +33,20 @@ final class Shutdown {
     }
 
     /** Registers a body that runs on this thread. Throws if the lease is already lost. */
-    void enterBody(Hold hold) {
+    void enterBody(Lease lease, List<Hold> needed) {
         context.lock();
         try {
-            holds.requireHeld(hold);
-            bodies.put(hold, new Body(Thread.currentThread(), new CompletableFuture<>()));
+            lease.ensureHeld();
+            bodies.put(lease, new Body(Thread.currentThread(), needed, new CompletableFuture<>()));
         } finally {
             context.unlock();
         }
     }
 
-    void exitBody(Hold hold) {
+    void exitBody(Lease lease) {
         context.lock();
         try {
-            Objects.requireNonNull(bodies.remove(hold)).returned().complete(null);
+            Objects.requireNonNull(bodies.remove(lease)).returned().complete(null);
         } finally {
             context.unlock();
         }
@@ -70,20 +70,26 @@ final class Shutdown {
             List<Waiter> ended = waiters.close();
             context.alarms().clear();
             adoption.close();
+            Map<Hold, List<Body>> users = new HashMap<>();
+            for (Body body : bodies.values()) {
+                body.holds()
+                        .forEach(hold -> users.computeIfAbsent(hold, unused -> new ArrayList<>())
+                                .add(body));
+            }
             for (Hold hold : holds.close()) {
-                all.add(releaseWhenStopped(hold, awaited));
+                all.add(releaseWhenStopped(hold, users.getOrDefault(hold, List.of()), awaited));
             }
             if (!allOf(all).isDone()) {
                 // Closing the backend would end their calls, but it is deferred, and may be waiting for one of these
                 // threads.
                 ended.forEach(Waiter::abortCall);
             }
-            // A body's release that is in flight needs the backend too.
-            bodies.forEach((hold, body) -> {
-                if (hold.state() == Hold.State.RELEASED && !isCaller(body)) {
+            // A body's release or hand-over that is in flight needs the backend too.
+            for (Body body : bodies.values()) {
+                if (body.holds().stream().anyMatch(hold -> hold.state() != Hold.State.LOST) && !isCaller(body)) {
                     awaited.add(body.returned());
                 }
-            });
+            }
         } finally {
             context.unlock();
         }
@@ -100,20 +106,21 @@ final class Shutdown {
         }
     }
 
-    private CompletableFuture<Void> releaseWhenStopped(Hold hold, List<CompletableFuture<Void>> awaited) {
-        Body body = bodies.get(hold);
+    private CompletableFuture<Void> releaseWhenStopped(
+            Hold hold, List<Body> users, List<CompletableFuture<Void>> awaited) {
         CompletableFuture<Void> notified = hold.lossSignal().delivered();
-        CompletableFuture<Void> stopped = allOf(body == null ? List.of(notified) : List.of(notified, body.returned()));
+        CompletableFuture<Void> stopped =
+                allOf(List.of(notified, allOf(users.stream().map(Body::returned).toList())));
         CompletableFuture<Void> sent = within(hold.end() - context.now(), stopped)
                 .thenRun(() -> {
                     context.lock();
                     try {
-                        undos.add(hold.claim(), hold.token(), false);
+                        undos.abandon(hold);
                     } finally {
                         context.unlock();
                     }
                 });
-        awaited.add(body != null && isCaller(body) ? notified : sent);
+        awaited.add(users.stream().anyMatch(Shutdown::isCaller) ? notified : sent);
         return sent;
     }
 

@@ -12,18 +12,24 @@ final class TermThread implements Term {
 
     private final CompletableFuture<Void> ended = new CompletableFuture<>();
 
-    /** Set only while the body runs, so that no interrupt reaches the release. Guarded by this. */
-    private @Nullable Thread running;
+    /** True only while the body runs, so that no interrupt reaches what follows it. Guarded by this. */
+    private boolean running;
 
     private boolean interrupted;
 
-    private TermThread() {}
+    /** If present, the term outlasts the body, and this ends it. */
+    private final @Nullable LockBody<?> lost;
 
-    static Term start(Engine engine, Lease lease, LockBody<?> body) {
-        TermThread term = new TermThread();
-        Threads.factory("mortise-leader")
-                .newThread(() -> term.run(engine, lease, body))
-                .start();
+    private final Thread thread;
+
+    private TermThread(Engine engine, Lease lease, LockBody<?> body, @Nullable LockBody<?> lost) {
+        this.lost = lost;
+        thread = Threads.factory("mortise-leader").newThread(() -> run(engine, lease, body));
+    }
+
+    static Term start(Engine engine, Lease lease, LockBody<?> body, @Nullable LockBody<?> lost) {
+        TermThread term = new TermThread(engine, lease, body, lost);
+        term.thread.start();
         return term;
     }
 
@@ -46,22 +52,38 @@ final class TermThread implements Term {
             if (interrupted) {
                 return false;
             }
-            running = Thread.currentThread();
+            running = true;
         }
-        try {
+        try (AutoCloseable end = () -> stop(lease)) {
             body.run(lease);
-            return true;
-        } finally {
             synchronized (this) {
-                running = null;
+                // Waits for the flag, because the body may have swallowed the interrupt.
+                while (lost != null && !interrupted) {
+                    wait();
+                }
+            }
+            return true;
+        }
+    }
+
+    private void stop(Lease lease) {
+        synchronized (this) {
+            running = false;
+        }
+        Thread.interrupted();
+        if (lost != null) {
+            try {
+                lost.run(lease);
+            } catch (Exception e) {
+                LOG.log(Level.WARNING, "the callback for the end of the term of a " + lease + " threw", e);
             }
         }
     }
 
     @Override
     public synchronized void interrupt() {
-        if (!interrupted && running != null) {
-            running.interrupt();
+        if (!interrupted && running) {
+            thread.interrupt();
         }
         interrupted = true;
     }
@@ -72,7 +94,7 @@ final class TermThread implements Term {
     }
 
     @Override
-    public synchronized boolean isCaller() {
-        return Thread.currentThread().equals(running);
+    public boolean isCaller() {
+        return Thread.currentThread().equals(thread);
     }
 }

@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
@@ -29,14 +30,18 @@ import java.util.concurrent.locks.Lock;
 public final class ThreadLock implements Lock {
     private final Engine engine;
     private final ThreadHolds holds;
-    private final String name;
-    private final LeaseOptions options;
+    private final ThreadHolds.Key key;
+    private final Acquirer acquirer;
 
-    ThreadLock(Engine engine, ThreadHolds holds, String name, LeaseOptions options) {
+    interface Acquirer {
+        Optional<Lease> acquire(long patience) throws InterruptedException;
+    }
+
+    ThreadLock(Engine engine, ThreadHolds holds, ThreadHolds.Key key, Acquirer acquirer) {
         this.engine = engine;
         this.holds = holds;
-        this.name = name;
-        this.options = options;
+        this.key = key;
+        this.acquirer = acquirer;
     }
 
     /** Waits for the lock. An interrupt does not end the wait, and is preserved. */
@@ -82,18 +87,35 @@ public final class ThreadLock implements Lock {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        ThreadHolds.Entry entry = holds.get(name);
+        ThreadHolds.Entry entry = holds.get(key);
         if (entry != null) {
             entry.lease().ensureHeld();
-            holds.set(entry.lease(), Math.addExact(entry.count(), 1));
+            holds.set(key, entry.lease(), Math.addExact(entry.count(), 1));
             return true;
         }
-        Optional<Lease> lease = engine.acquire(name, options, true, patience);
+        Optional<Lease> lease = acquirer.acquire(patience);
         if (lease.isPresent()) {
             engine.enterBody(lease.get());
-            holds.set(lease.get(), 1);
+            holds.set(key, lease.get(), 1);
         }
         return lease.isPresent();
+    }
+
+    private interface Entered extends AutoCloseable {
+        @Override
+        void close();
+    }
+
+    /** Runs the body between a lock and an unlock. Returns false if the lock was not acquired. */
+    <E extends Exception> boolean run(long patience, LockBody<E> body) throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        if (!enter(patience)) {
+            return false;
+        }
+        try (Entered entered = this::unlock) {
+            body.run(lease());
+        }
+        return true;
     }
 
     /**
@@ -107,7 +129,7 @@ public final class ThreadLock implements Lock {
     public void unlock() {
         ThreadHolds.Entry entry = requireEntry();
         Lease lease = entry.lease();
-        holds.set(lease, entry.count() - 1);
+        holds.set(key, lease, entry.count() - 1);
         if (entry.count() == 1) {
             try {
                 lease.close();
@@ -129,14 +151,14 @@ public final class ThreadLock implements Lock {
 
     /** The number of unlocks that this thread still owes, also after a loss. */
     public int holdCount() {
-        ThreadHolds.Entry entry = holds.get(name);
+        ThreadHolds.Entry entry = holds.get(key);
         return entry == null ? 0 : entry.count();
     }
 
     private ThreadHolds.Entry requireEntry() {
-        ThreadHolds.Entry entry = holds.get(name);
+        ThreadHolds.Entry entry = holds.get(key);
         if (entry == null) {
-            throw new IllegalMonitorStateException("this thread has not locked '" + Claim.printable(name)
+            throw new IllegalMonitorStateException("this thread has not locked '" + Claim.printable(key.name())
                     + "'; to pass a lock between threads, use a Lease");
         }
         return entry;
@@ -150,6 +172,6 @@ public final class ThreadLock implements Lock {
 
     @Override
     public String toString() {
-        return "reentrant lock '" + Claim.printable(name) + "' in " + engine.store();
+        return key.kind() + " lock '" + Claim.printable(key.name()) + "' in " + engine.store();
     }
 }

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -43,8 +44,9 @@ record Ticket(String name, String owner, long token, Duration lease) {
 
     /** Nanoseconds until the hold's deadline: zero after it, and {@link Nanos#FOREVER} if it has none. */
     long untilDeadline(TimeSource time) {
-        return TicketOwners.deadline(owner)
-                .map(deadline -> Nanos.of(Duration.between(time.wallClock(), deadline)))
+        return Owners.tag(owner)
+                .filter(tag -> tag.state() == Owners.State.TICKET)
+                .map(tag -> Nanos.of(Duration.between(time.wallClock(), tag.deadline())))
                 .orElse(Nanos.FOREVER);
     }
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -67,6 +68,13 @@ final class Undos {
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
         undos.add(undo);
         send(undo);
+    }
+
+    /** Releases the claim of a hold that ended without its holder's release, unless it keeps a reservation. */
+    void abandon(Hold hold) {
+        if (!Owners.is(hold.claim().owner(), Owners.State.IN_USE)) {
+            add(hold.claim(), hold.token(), false);
+        }
     }
 
     private void send(Undo undo) {

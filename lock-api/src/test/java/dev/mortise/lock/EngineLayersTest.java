@@ -18,13 +18,16 @@ class EngineLayersTest {
     private static final List<List<Class<?>>> LAYERS = List.of(
             List.of(Hold.class),
             List.of(EngineContext.class),
-            List.of(Undos.class, Revocation.class),
+            List.of(Undos.class, Revocation.class, Patience.class, Marks.class),
             List.of(HoldTable.class, Waiter.class),
             List.of(Outages.class),
             List.of(Waiters.class, Adoption.class, Detachment.class),
             List.of(Shutdown.class),
             List.of(Engine.class),
-            List.of(Marks.class, Inspection.class, ThreadLock.class, TermThread.class, LockSet.class, Permits.class),
+            List.of(Inspection.class, DetachedClaims.class, ThreadLock.class, TermThread.class),
+            List.of(Job.class, Once.class, Gate.class),
+            List.of(PermitLocks.class, Reservations.class, Reservation.class, LockSet.class),
+            List.of(Permits.class, SharedLock.class),
             List.of(Recipes.class, Election.class),
             List.of(DistributedLock.class),
             List.of(LockClient.class),
@@ -54,6 +57,8 @@ class EngineLayersTest {
                         .results()
                         .filter(use -> !use.group(1).equals(use.group(2)) && layer(use.group(2)) >= 0))
                 .isNotEmpty()
+                // Reservations and sets share their public callback and result types.
+                .filteredOn(use -> !use.group(1).concat(use.group(2)).matches("(.*?\\.(Reservations?|LockSet)){2}"))
                 .allSatisfy(
                         use -> assertThat(layer(use.group(1))).as(use.group()).isGreaterThan(layer(use.group(2))));
     }

@@ -835,7 +835,8 @@ class EngineTest {
     }
 
     private Optional<Lease> adopt(SimulatedClient client, String ticket) {
-        return client.engine.adopt(Ticket.parse(ticket), ticket, OPTIONS);
+        return client.engine.adopt(
+                Ticket.parse(ticket), OPTIONS, client.engine.context().newOwner());
     }
 
     /** A ticket hands the lock to one heir, in any process, ahead of the waiters, with a larger token. */

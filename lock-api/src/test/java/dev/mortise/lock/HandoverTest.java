@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -66,16 +67,17 @@ class HandoverTest {
             time.advance(Duration.ofNanos(1_234_567));
             ticket = cart.adopt(ticket).orElseThrow().detach();
         }
-        assertThat(TicketOwners.deadline(Ticket.parse(ticket).owner())).contains(deadline);
+        assertThat(Owners.tag(Ticket.parse(ticket).owner()).map(Owners.Tag::deadline))
+                .contains(deadline);
     }
 
     @Test
     void anEditedDeadlineMatchesNoClaim() throws Exception {
         Ticket real =
                 Ticket.parse(cart.holdFor(Duration.ofSeconds(60)).acquire().detach());
-        String owner = TicketOwners.withDeadline(
+        String owner = Owners.tagged(
                 real.owner().substring(0, real.owner().lastIndexOf('.')),
-                time.wallClock().plusSeconds(3600));
+                new Owners.Tag(Owners.State.TICKET, "", time.wallClock().plusSeconds(3600)));
         assertThat(cart.adopt(new Ticket("cart", owner, real.token(), real.lease()).toString()))
                 .isEmpty();
         assertThat(cart.adopt(real.toString())).isPresent();

@@ -225,8 +225,8 @@ class ScheduleTest extends VirtualTimeProperty {
                         client.engine
                                 .adopt(
                                         Ticket.parse(ticket.ticket()),
-                                        ticket.ticket(),
-                                        new LeaseOptions(LEASE, Nanos.FOREVER))
+                                        new LeaseOptions(LEASE, Nanos.FOREVER),
+                                        client.engine.context().newOwner())
                                 .ifPresent(lease -> {
                                     adoptions++;
                                     took(client, lease, 0, null, ticket.bounded());

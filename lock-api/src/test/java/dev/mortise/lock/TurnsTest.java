@@ -567,7 +567,9 @@ class TurnsTest {
         release(a, lease(queue.get(0)));
         Lease second = lease(queue.get(1));
         String ticket = second.detach();
-        Lease heir = b.engine.adopt(Ticket.parse(ticket), ticket, OPTIONS).orElseThrow();
+        Lease heir = b.engine
+                .adopt(Ticket.parse(ticket), OPTIONS, b.engine.context().newOwner())
+                .orElseThrow();
         assertThat(heir.token()).isGreaterThan(second.token() + 2);
         assertThat(queue.get(2)).isNotDone();
         // An adopted claim has no turns, because no waiters preceded it.

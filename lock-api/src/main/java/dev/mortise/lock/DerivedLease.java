@@ -1,0 +1,155 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.spi.Claim;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+
+/** A lease that has no claim of its own, and is held while all of its parts are. Thread-safe. */
+final class DerivedLease implements Lease.Control {
+    private final String name;
+    private final long token;
+    private final List<Lease> parts;
+    private final BooleanSupplier release;
+    private final AtomicBoolean released = new AtomicBoolean();
+
+    /** Guarded by this, like the fields below. A part can outlive this lease, and must then forget them. */
+    private final List<Consumer<Loss>> subscribers = new ArrayList<>();
+
+    /** Set by the release, after which the loss of a part no longer matters. */
+    private boolean ended;
+
+    private Optional<Loss> finalLoss = Optional.empty();
+
+    private DerivedLease(String name, long token, List<Lease> parts, BooleanSupplier release) {
+        this.name = name;
+        this.token = token;
+        this.parts = parts;
+        this.release = release;
+    }
+
+    /**
+     * Creates a lease with the name and token of {@code identity}, which need not be held.
+     *
+     * @param release called once, by the first release; its result is that of {@link Lease#release()}
+     */
+    static Lease of(Lease identity, List<Lease> parts, BooleanSupplier release) {
+        return new Lease(new DerivedLease(identity.name(), identity.token(), parts, release));
+    }
+
+    List<Lease> parts() {
+        return parts;
+    }
+
+    @Override
+    public String store() {
+        return parts.get(0).control().store();
+    }
+
+    @Override
+    public String name() {
+        return name;
+    }
+
+    @Override
+    public long token() {
+        return token;
+    }
+
+    @Override
+    public Duration remaining() {
+        return released.get()
+                ? Duration.ZERO
+                : parts.stream()
+                        .map(Lease::remaining)
+                        .min(Comparator.naturalOrder())
+                        .orElseThrow();
+    }
+
+    @Override
+    public boolean isHeld() {
+        return !released.get() && parts.stream().allMatch(Lease::isHeld);
+    }
+
+    @Override
+    public void requireHeld() {
+        if (!isHeld()) {
+            throw loss().<RuntimeException>map(LeaseLostException::new)
+                    .orElseGet(() -> new IllegalStateException(
+                            "the lease of '" + Claim.printable(name) + "' with token " + token + " was released"));
+        }
+    }
+
+    @Override
+    public Optional<Loss> loss() {
+        Optional<Loss> current = parts.stream()
+                .filter(part -> !part.isHeld())
+                .flatMap(part -> part.loss().stream())
+                .findFirst()
+                .map(loss -> loss.of(name, token));
+        synchronized (this) {
+            return ended ? finalLoss : current;
+        }
+    }
+
+    @Override
+    public void onLoss(Lease lease, Consumer<? super Loss> callback) {
+        AtomicBoolean reported = new AtomicBoolean();
+        Consumer<Loss> subscriber = unused -> loss().ifPresent(loss -> {
+            if (reported.compareAndSet(false, true)) {
+                callback.accept(loss);
+            }
+        });
+        parts.forEach(part -> part.onLoss(subscriber));
+        synchronized (this) {
+            subscribers.add(subscriber);
+        }
+        unsubscribeIfReleased();
+    }
+
+    @Override
+    public CompletableFuture<Loss> lost(Lease lease) {
+        CompletableFuture<Loss> lost = new CompletableFuture<>();
+        onLoss(lease, lost::complete);
+        return lost;
+    }
+
+    @Override
+    public boolean release() {
+        boolean held = isHeld();
+        if (!released.compareAndSet(false, true)) {
+            return false;
+        }
+        try {
+            return release.getAsBoolean() && held;
+        } finally {
+            Optional<Loss> loss = loss();
+            synchronized (this) {
+                ended = true;
+                finalLoss = loss;
+            }
+            unsubscribeIfReleased();
+        }
+    }
+
+    /** Calls the parts outside the monitor, because the engine calls {@link #loss} under its mutex. */
+    private void unsubscribeIfReleased() {
+        List<Consumer<Loss>> unwanted;
+        synchronized (this) {
+            unwanted = ended ? List.copyOf(subscribers) : List.of();
+        }
+        parts.forEach(part -> unwanted.forEach(part.control()::unsubscribe));
+    }
+
+    @Override
+    public Ticket detach() {
+        throw new IllegalStateException("the lease of '" + Claim.printable(name)
+                + "' cannot be detached, because it is from a shared lock, a reservation or once()");
+    }
+}

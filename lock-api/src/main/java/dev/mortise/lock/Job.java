@@ -1,0 +1,207 @@
+package dev.mortise.lock;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Supplier;
+
+/**
+ * A job that several servers start on a schedule, and that one of them runs. Immutable and thread-safe.
+ *
+ * <pre>{@code
+ * Outcome outcome = locks.job("nightly-report").untilDone(scheduled, Duration.ofHours(1), lease -> report(lease));
+ * }</pre>
+ *
+ * <p>The lock of the job's name keeps runs from overlapping, and its {@linkplain DistributedLock#mark() mark} keeps them
+ * from repeating. The mark never expires, so use one name per job, of at most 500 bytes; for events, use {@link Once}.
+ *
+ * <p>A <em>slot</em> is the scheduled time, to the millisecond, and must be the same for all callers. Do not round the
+ * current time down: a timer that fires early would get the previous slot. An <em>interval</em> is measured by the
+ * callers' wall clocks. The interval of a run decides when the next one is due, whatever the next caller passes.
+ *
+ * <p>A caller waits for at most its patience while the job is due and its lock is held, or the store is unavailable. It
+ * retries for at least one call timeout after a store failure, and so does a caller with a slot whose lock is held. On a
+ * store with a {@linkplain dev.mortise.lock.spi.Guarantees#quarantines() quarantine}, the first caller after a crash
+ * also waits for that.
+ *
+ * <p>Every method throws {@link IllegalStateException} if the store keeps no marks or the mark is more than a day too far
+ * ahead, {@link LockStoreException} if the body was not run because the store stayed unavailable, and {@link
+ * LeaseLostException} as {@link DistributedLock#run} does.
+ */
+@CheckReturnValue
+public final class Job {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+    private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59Z");
+
+    private final Engine engine;
+    private final EngineContext context;
+    private final Marks marks;
+    private final Inspection inspection;
+    private final String name;
+    private final LeaseOptions options;
+
+    Job(Engine engine, Marks marks, Inspection inspection, String name, LeaseOptions options) {
+        this.engine = engine;
+        this.context = engine.context();
+        this.marks = marks;
+        this.inspection = inspection;
+        this.name = name;
+        this.options = options;
+    }
+
+    /** Returns this job with another lease length, which is how long a crashed run delays the takeover. */
+    public Job withLease(Duration lease) {
+        return new Job(engine, marks, inspection, name, options.withLease(context.requireLease(lease)));
+    }
+
+    /**
+     * Runs the body unless this slot or a later one was completed. The slot is marked after the body has returned, so if
+     * the body throws or its process dies, a caller that is still waiting runs it. Choose a patience that is longer than
+     * a run plus {@linkplain dev.mortise.lock.spi.Guarantees#freedWithin the expiry of a lease}.
+     *
+     * <p>A completed slot repeats only if its runner loses the lease, dies or cannot reach the store between the body and
+     * the mark. In the last case the outcome is still {@link Outcome#RAN}, and a warning is logged.
+     */
+    public <E extends Exception> Outcome untilDone(Instant slot, Duration patience, LockBody<E> body)
+            throws E, InterruptedException {
+        return run(due(slot), patience, false, body);
+    }
+
+    /**
+     * Runs the body unless this slot or a later one was started. The slot is marked before the body starts, so neither a
+     * crash nor an exception repeats it. After a {@link LockStoreException} the slot may be marked without a run.
+     */
+    public <E extends Exception> Outcome atMostOnce(Instant slot, Duration patience, LockBody<E> body)
+            throws E, InterruptedException {
+        return run(due(slot), patience, true, body);
+    }
+
+    /** As {@link #untilDone}, but a completed run makes callers skip the job for {@code interval} from its start. */
+    public <E extends Exception> Outcome untilDoneEvery(Duration interval, Duration patience, LockBody<E> body)
+            throws E, InterruptedException {
+        return run(due(interval), patience, false, body);
+    }
+
+    /**
+     * As {@link #atMostOnce}, but a run makes callers skip the job for {@code interval} from its start. For a job on a
+     * timer, choose an interval that is shorter than the timer's period.
+     */
+    public <E extends Exception> Outcome atMostEvery(Duration interval, Duration patience, LockBody<E> body)
+            throws E, InterruptedException {
+        return run(due(interval), patience, true, body);
+    }
+
+    /**
+     * A call is due while the mark is at most {@code from}.
+     *
+     * @param interval in milliseconds; negative for a slot
+     */
+    record Due(long from, long interval) {
+        boolean isSlot() {
+            return interval < 0;
+        }
+
+        Marks.Step step(long now) {
+            return new Marks.Step(from, isSlot() ? from + 1 : interval == 0 ? from : Math.max(from, now) + interval);
+        }
+    }
+
+    Due due(Instant slot) {
+        if (slot.isBefore(Instant.ofEpochMilli(1)) || slot.isAfter(LATEST)) {
+            throw new IllegalArgumentException(
+                    "slot must be after 1970-01-01T00:00:00Z and before the year 10000: " + slot);
+        }
+        return new Due(slot.toEpochMilli() - 1, -1);
+    }
+
+    /** Judged at the start of the call, so that a caller never repeats a run that began while it waited. */
+    Due due(Duration interval) {
+        return new Due(marks.wallMillis(), Marks.millis(interval));
+    }
+
+    /** The lease is present if the outcome is {@link Outcome#RAN}. */
+    record Admission(Outcome outcome, Optional<Lease> lease) {}
+
+    private <E extends Exception> Outcome run(Due due, Duration patience, boolean markFirst, LockBody<E> body)
+            throws E, InterruptedException {
+        Objects.requireNonNull(body, "body");
+        Admission admission = admit(due, LeaseOptions.patience(patience), markFirst);
+        Marks.Step step = due.step(marks.wallMillis());
+        boolean unused = engine.<E>runIfPresent(admission.lease(), lease -> {
+            body.run(lease);
+            if (!markFirst && !step.onlyChecks() && !lease.isLost()) {
+                markDone(lease, step);
+            }
+        });
+        return admission.outcome();
+    }
+
+    /** Reads the mark first, so that the late callers of a finished run never take the lock. */
+    Admission admit(Due due, long nanos, boolean markFirst) throws InterruptedException {
+        marks.requireSupported(name);
+        Patience patience = new Patience(context, nanos);
+        Patience retries = new Patience(context, Math.max(nanos, due.interval() == 0 ? 0 : context.callTimeout()));
+        boolean over = false;
+        while (retries.retrying(() -> marks.isDue(name, due.step(marks.wallMillis())))) {
+            if (over) {
+                return new Admission(Outcome.BUSY, Optional.empty());
+            }
+            Optional<Lease> lease = retries.retrying(() -> inspection.acquireOrFindHolder(name, options))
+                    .lease();
+            if (lease.isPresent()) {
+                return keepIfDue(lease.get(), due.step(marks.wallMillis()), markFirst);
+            }
+            // The holder may be a late caller of the previous slot, or this caller's own request that got no response.
+            Patience limit = due.isSlot() || retries.hasFailed() ? retries : patience;
+            over = limit.isOver();
+            if (!over) {
+                limit.pause();
+            }
+        }
+        return new Admission(Outcome.ALREADY_DONE, Optional.empty());
+    }
+
+    private Admission keepIfDue(Lease lease, Marks.Step step, boolean mark) throws InterruptedException {
+        boolean keep = false;
+        try {
+            Supplier<Boolean> isDue =
+                    mark && !step.onlyChecks() ? marks.setter(name, step) : () -> marks.isDue(name, step);
+            if (!within(lease.remaining()).retrying(isDue::get)) {
+                return new Admission(Outcome.ALREADY_DONE, Optional.empty());
+            }
+            lease.ensureHeld();
+            keep = true;
+            return new Admission(Outcome.RAN, Optional.of(lease));
+        } finally {
+            if (!keep) {
+                lease.close();
+            }
+        }
+    }
+
+    /** Gives up while the lease is still valid, so that the caller learns that the body ran. */
+    private void markDone(Lease lease, Marks.Step step) {
+        try {
+            // Whatever the mark was: a run that lost its lease may have set it meanwhile.
+            Boolean unused = within(lease.remaining().dividedBy(2))
+                    .retryingUninterruptibly(marks.setter(name, new Marks.Step(step.to() - 1, step.to())));
+        } catch (LockStoreException e) {
+            LOG.log(Level.WARNING, this + " ran, but its mark was not confirmed, so it may run again", e);
+        }
+    }
+
+    private Patience within(Duration time) {
+        return new Patience(context, Math.min(Nanos.of(time), context.outageLimit()));
+    }
+
+    @Override
+    public String toString() {
+        return "job '" + Claim.printable(name) + "' in " + engine.store();
+    }
+}
