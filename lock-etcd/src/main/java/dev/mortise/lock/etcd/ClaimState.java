@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -27,6 +28,9 @@ final class ClaimState {
     private @Nullable Timer timer;
 
     private boolean onTimer;
+
+    /** Whether the marker is on the key's lease, which must not be renewed then. See {@link Claims#pinMarker}. */
+    private boolean markerExpires;
 
     /** The key's create revision; 0 if unknown. */
     private long token;
@@ -60,6 +64,7 @@ final class ClaimState {
         this.lease = lease;
         this.tombstone = tombstone;
         this.heir = heir;
+        markerExpires = heir && Owners.tag(claim.owner()).isPresent();
         seen = now;
         end = now;
     }
@@ -90,7 +95,7 @@ final class ClaimState {
         return TxnRequest.newBuilder()
                 .addCompare(Ops.absent(tombstone))
                 .addSuccess(Ops.put(key(), value, lease.id()))
-                .addSuccess(Ops.put(marker(), value, 0));
+                .addSuccess(Ops.put(marker(), value, markerExpires() ? lease.id() : 0));
     }
 
     /** A transaction that attaches the key and its marker to other leases, if the key still exists. */
@@ -100,6 +105,14 @@ final class ClaimState {
                 .addCompare(Ops.createdAt(key(), token()))
                 .addSuccess(Ops.put(key(), value, keyLease))
                 .addSuccess(Ops.put(marker(), value, markerLease));
+    }
+
+    synchronized boolean markerExpires() {
+        return markerExpires;
+    }
+
+    synchronized void markerPinned() {
+        markerExpires = false;
     }
 
     /** Writes the tombstone. It expires with the lease, and from then on a create fails for lack of that lease. */

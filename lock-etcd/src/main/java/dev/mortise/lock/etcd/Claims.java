@@ -106,6 +106,18 @@ final class Claims {
     }
 
     /**
+     * Takes the marker off the key's lease. Call it before each keep-alive. An heir with a deadline starts with both on
+     * one lease, so that a crash needs no quarantine, but a paused leader can revoke a lease early once it is renewed.
+     */
+    void pinMarker(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        if (state.markerExpires()) {
+            // The comparison fails only if the key has ended, which the caller's next read shows.
+            requests.txn(state.move(state.lease().id(), 0)).await(limit);
+            state.markerPinned();
+        }
+    }
+
+    /**
      * Moves the keys of a holder whose deadline is near to leases that end then, so that its crash needs no quarantine.
      * Even a paused leader does not revoke a lease early that was never renewed. The marker has a lease of its own, in
      * case an operator revokes the key's. A failure only leaves the claim subject to the quarantine.

@@ -65,6 +65,9 @@ final class Handover {
     private void moveToOwnLease(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
         // A delayed create could otherwise restore the key on the shared lease, and nothing would remove it.
         claims.settle(state, limit);
+        if (state.markerExpires()) {
+            return;
+        }
         long lease = requests.grant(state.lease().seconds()).await(limit).lease();
         if (!requests.txn(state.move(lease, lease)).await(limit).succeeded()) {
             throw ended();
@@ -188,6 +191,7 @@ final class Handover {
             throws StoreFailure, InterruptedException {
         QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, heir);
         if (retry) {
+            claims.pinMarker(heir, limit);
             long sent = settings.now();
             heir.lease().answered(sent, requests.keepAlive(heir.lease().id()).await(limit));
             QueueView view = entry.read(limit);

@@ -153,6 +153,7 @@ final class QueueEntry {
     /** Keeps the lease alive, and reads the claim's key and {@code also} through a quorum. */
     private @Nullable Result confirm(RangeRequest.Builder also, Deadline limit)
             throws StoreFailure, InterruptedException {
+        claims.pinMarker(state, limit);
         if (!state.isOnTimer() && !pool.refresh(state.lease(), limit)) {
             return null;
         }

@@ -65,6 +65,10 @@ final class RenewalBatch {
             }
         }
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            for (Held held : pending) {
+                pinMarker(held.state(), limit);
+            }
+            pending.removeIf(held -> held.state().markerExpires());
             // The second round is for claims whose leader changed between the keep-alive and the read.
             for (int round = 0; round < 2; round++) {
                 pending = renewAll(pending, limit);
@@ -86,6 +90,14 @@ final class RenewalBatch {
                     .toException(requests.shown(), tried);
         }
         return Renewal.of(live, ended);
+    }
+
+    private void pinMarker(ClaimState state, Deadline limit) throws InterruptedException {
+        try {
+            claims.pinMarker(state, limit);
+        } catch (StoreFailure e) {
+            failure = e;
+        }
     }
 
     /** Returns the claims to retry. */

@@ -10,6 +10,7 @@ import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Transport;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -18,6 +19,7 @@ import io.etcd.jetcd.api.TxnRequest;
 import io.etcd.jetcd.op.Cmp;
 import io.grpc.Status;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -81,6 +83,38 @@ class HandoverTest extends InterceptedFixture {
         assertThat(next.holder("a").orElseThrow().token()).isEqualTo(ticket.token());
         assertThat(next.adopt(ticket, Holds.claim("a", LONG)).orElseThrow().token())
                 .isGreaterThan(ticket.token());
+    }
+
+    private Grant adoptWithDeadline() throws InterruptedException {
+        String owner = Owners.tagged("test~" + "A".repeat(22), new Owners.Tag(Owners.State.IN_USE, "", Instant.now()));
+        return backend.adopt(heldElsewhere(LONG), Claim.of("a", owner, LONG)).orElseThrow();
+    }
+
+    /** The end of the etcd lease stands for a crash, or for a paused leader's early revocation. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anHeirWithADeadlineNeedsAQuarantineOnlyOnceItIsRenewed(boolean renewed) throws Exception {
+        Grant heir = adoptWithDeadline();
+        if (renewed) {
+            loseNextResponse(Status.UNAVAILABLE);
+            assertThat(backend.renew(List.of(heir)).live()).hasSize(1);
+        }
+
+        server.ctl("lease", "list").lines().skip(1).forEach(lease -> server.ctl("lease", "revoke", lease.strip()));
+
+        assertThat(tryAcquire(clients.backend(Via.URI, server.port()), "a", LONG)
+                        .isPresent())
+                .isEqualTo(!renewed);
+    }
+
+    @Test
+    void detachingAnHeirWithADeadlineSendsNothing() throws Exception {
+        Grant heir = adoptWithDeadline();
+
+        assertCost(0, 0, () -> backend.detached(heir));
+
+        backend.close();
+        assertThat(server.count(MARKERS)).isEqualTo(1);
     }
 
     @Test
