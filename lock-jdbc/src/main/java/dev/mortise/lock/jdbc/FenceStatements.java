@@ -35,8 +35,8 @@ final class FenceStatements {
             + " WHEN MATCHED AND q.t >= f.token THEN UPDATE SET token = q.t"
             + " WHEN NOT MATCHED THEN INSERT (resource, token) VALUES (q.r, q.t))";
 
-    /** Takes the resource. Returns its largest token. */
-    static final String H2_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?";
+    /** Takes the resource. Returns its largest token, and locks its row. */
+    static final String H2_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";
 
     private FenceStatements() {}
 }

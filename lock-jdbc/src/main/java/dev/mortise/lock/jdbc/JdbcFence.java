@@ -6,6 +6,7 @@ import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteErrors;
 import dev.mortise.lock.spi.Claim;
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
@@ -40,6 +41,7 @@ import java.util.Objects;
  * fence works with SQLite, PostgreSQL, MariaDB, MySQL and H2.
  */
 public final class JdbcFence {
+    private static final int LONGEST_SHARED = 500;
 
     /** Creates a fence that uses the table {@code mortise_fence}. */
     public JdbcFence() {}
@@ -77,8 +79,56 @@ public final class JdbcFence {
      * @throws SQLException if the database reports an error
      */
     public void check(Connection transaction, String resource, long token) throws SQLException {
+        String row = StoredLayout.encode(Claim.requireName(resource));
+        require(resource, row, token, raise(transaction, row, token));
+    }
+
+    /**
+     * As {@link #check}, for a writer of a {@link dev.mortise.lock.SharedLock}. The token must not be older than that of
+     * any read or write.
+     *
+     * @param resource as for {@link #check}, but at most 500 bytes
+     */
+    public void checkWrite(Connection transaction, String resource, long token) throws SQLException {
+        String writes = rowOfWrites(resource);
+        check(transaction, resource, token);
+        long unused = raise(transaction, writes, token);
+    }
+
+    /**
+     * As {@link #check}, for a reader of a {@link dev.mortise.lock.SharedLock}. The token must not be older than that of
+     * any write. This also writes and locks the resource's row, so fenced reads run one at a time, and their transaction
+     * must not be read-only.
+     *
+     * @param resource as for {@link #checkWrite}
+     */
+    public void checkRead(Connection transaction, String resource, long token) throws SQLException {
+        String writes = rowOfWrites(resource);
+        String row = StoredLayout.encode(resource);
+        // The lock on this row must come first, or a stale writer and this reader could both pass.
+        long unused = raise(transaction, row, token);
+        // Raising to the smallest token reads the row as it is now, and takes no gap lock if it is missing.
+        require(resource, row, token, raise(transaction, writes, 1));
+    }
+
+    /** The row with the largest token of a write. No encoded name contains a space. */
+    private static String rowOfWrites(String resource) {
+        if (Claim.requireName(resource).getBytes(StandardCharsets.UTF_8).length > LONGEST_SHARED) {
+            throw new IllegalArgumentException("the resource of a shared lock must have at most " + LONGEST_SHARED
+                    + " bytes of UTF-8; shorten it");
+        }
+        return StoredLayout.encode(resource) + " written";
+    }
+
+    private static void require(String resource, String shown, long token, long newest) {
+        if (token < newest) {
+            throw new StaleTokenException(resource, shown, token, newest);
+        }
+    }
+
+    /** Locks the row, raises it to at least this token, and returns its value. */
+    private static long raise(Connection transaction, String name, long token) throws SQLException {
         Objects.requireNonNull(transaction, "transaction");
-        String name = StoredLayout.encode(Claim.requireName(resource));
         if (token <= 0) {
             throw new IllegalArgumentException("token must be positive: " + token);
         }
@@ -120,9 +170,7 @@ public final class JdbcFence {
                 throw new SQLFeatureNotSupportedException(
                         "JdbcFence works with SQLite, PostgreSQL, MariaDB, MySQL and H2, not with " + database);
         }
-        if (!passed) {
-            throw new StaleTokenException(resource, name, token, newest(transaction, newest, name));
-        }
+        return passed ? token : Math.max(token + 1, newest(transaction, newest, name));
     }
 
     private static boolean raiseOrCreate(Connection transaction, String name, long token) throws SQLException {

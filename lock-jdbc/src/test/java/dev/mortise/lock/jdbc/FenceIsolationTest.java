@@ -189,6 +189,65 @@ class FenceIsolationTest {
         }
     }
 
+    @ParameterizedTest
+    @MethodSource("isolations")
+    void readsPassInAnyOrderUntilALaterWrite(int isolation) throws SQLException {
+        try (Connection c = begin(isolation)) {
+            fence.checkRead(c, "a", 3);
+            fence.checkWrite(c, "a", 4);
+            fence.checkRead(c, "a", 4);
+            fence.checkRead(c, "a", 7);
+            fence.checkRead(c, "a", 5);
+            c.commit();
+            assertThatThrownBy(() -> fence.checkRead(c, "a", 3)).isInstanceOf(StaleTokenException.class);
+            assertThatThrownBy(() -> fence.checkWrite(c, "a", 6)).isInstanceOf(StaleTokenException.class);
+            fence.checkRead(c, "a", 5);
+            fence.checkWrite(c, "a", 8);
+            assertThatThrownBy(() -> fence.checkRead(c, "a", 7)).isInstanceOf(StaleTokenException.class);
+            fence.checkWrite(c, "%".repeat(500), 1);
+            assertThatThrownBy(() -> fence.checkRead(c, "x".repeat(501), 1)).hasMessageContaining("500 bytes");
+            c.rollback();
+        }
+    }
+
+    /** The first check stays open while the second is made. Once the first commits, the second is stale. */
+    @ParameterizedTest
+    @MethodSource("isolations")
+    void aReaderAndAWriterNeverBothPassOutOfOrder(int isolation) throws Exception {
+        assumeConcurrentChecksWork(isolation);
+        for (boolean readFirst : List.of(true, false)) {
+            String resource = "r" + readFirst;
+            try (Connection newer = begin(isolation);
+                    Connection older = begin(isolation)) {
+                fence.checkWrite(newer, resource, 1);
+                newer.commit();
+                check(newer, resource, 3, readFirst);
+                Future<?> stale = threads.submit(() -> {
+                    try {
+                        check(older, resource, 2, !readFirst);
+                    } catch (SQLException e) {
+                        assertConflict(e);
+                        older.rollback();
+                        check(older, resource, 2, !readFirst);
+                    }
+                    return null;
+                });
+                awaitBlockedCheck();
+                newer.commit();
+                assertThatThrownBy(() -> stale.get(20, TimeUnit.SECONDS)).hasCauseInstanceOf(StaleTokenException.class);
+                older.rollback();
+            }
+        }
+    }
+
+    private void check(Connection c, String resource, long token, boolean read) throws SQLException {
+        if (read) {
+            fence.checkRead(c, resource, token);
+        } else {
+            fence.checkWrite(c, resource, token);
+        }
+    }
+
     /** Concurrent transactions commit in token order, even on a resource that has no row yet. */
     @ParameterizedTest
     @MethodSource("isolations")
