@@ -300,7 +300,10 @@ public final class World {
         try {
             String ticket = holder.get().lease.detach();
             heir.engine
-                    .adopt(Ticket.parse(ticket), ticket, new LeaseOptions(LEASE, Nanos.FOREVER))
+                    .adopt(
+                            Ticket.parse(ticket),
+                            new LeaseOptions(LEASE, Nanos.FOREVER),
+                            heir.engine.context().newOwner())
                     .ifPresent(lease -> {
                         adoptions++;
                         TrackedLease known = new TrackedLease(heir, lease, largestToken);

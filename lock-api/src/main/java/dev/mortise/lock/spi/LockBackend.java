@@ -196,7 +196,9 @@ public interface LockBackend extends AutoCloseable {
 
     /**
      * Returns the current holder of the name, or empty if the lock is free. The result can be out of date when it
-     * arrives. The default implementation always returns empty; checking a ticket and revoking a lock need a real one.
+     * arrives, but with {@link Guarantees#outlivesClient()} it must reflect every write that was acknowledged before the
+     * call, so do not read a replica or a cache. The default implementation always returns empty. Reservations,
+     * de-duplication, fair permits, checking a ticket and revoking a lock need a real one.
      *
      * @throws LockStoreException if the store did not respond
      */

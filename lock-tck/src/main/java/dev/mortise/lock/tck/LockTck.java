@@ -603,4 +603,9 @@ public abstract class LockTck {
     final void rule_9_14_revokeCreatesNoSecondHolder() throws Exception {
         judge(Rule.R9_14);
     }
+
+    @Test
+    final void rule_9_15_holderReflectsAcknowledgedWrites() throws Exception {
+        judge(Rule.R9_15);
+    }
 }

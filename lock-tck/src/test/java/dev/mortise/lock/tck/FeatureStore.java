@@ -215,8 +215,13 @@ final class FeatureStore implements Store, Faults {
             return found;
         }
 
+        private final Map<String, Holder> cache = new ConcurrentHashMap<>();
+
         @Override
         public Optional<Holder> holder(String name) {
+            if (wrong == Wrong.HOLDER_IS_CACHED) {
+                return locks.holder(name).map(current -> cache.computeIfAbsent(name, unused -> current));
+            }
             return locks.holder(name)
                     .map(holder -> wrong == Wrong.LEASE_IS_THE_REST
                             ? Holder.of(holder.owner(), holder.token(), holder.rest(), holder.rest())

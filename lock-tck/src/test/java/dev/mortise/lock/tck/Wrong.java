@@ -155,6 +155,7 @@ enum Wrong {
     DETACHED_KEEPS_SESSION(Rule.R9_12, "keeps one of 50 sessions for each detached claim"),
     DETACHED_BLOCKS_WAITERS(Rule.R9_13, "refuses waiters until the detached claim's lease is over"),
     LEASE_IS_THE_REST(Rule.R9_14, "reports the remainder as the lease of a holder"),
+    HOLDER_IS_CACHED(Rule.R9_15, "answers holder from a cache while the name is held"),
     CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
     /** The bugs that need real time to be detected, because they need threads or a whole run's statistics. */

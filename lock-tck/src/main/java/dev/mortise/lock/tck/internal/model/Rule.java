@@ -491,6 +491,11 @@ public enum Rule {
             "The holder may be paused or cut off, and learns of the revocation only at its deadline.",
             Scope.REVOKING,
             "Is Holder.lease() the full lease, not the remainder? Does closing the revoking client end the claim?"),
+    R9_15(
+            "holder MUST reflect every acquire, adopt and release that was acknowledged before the call, to any client.",
+            "Reservations and de-duplication decide by it: a stale read ends a live order, or hides a finished event.",
+            Scope.READING,
+            "Does holder read a replica or a cache? Does it return the whole owner id, and detached claims?"),
 
     C1_1(
             "A lease MUST NOT be relied on by two clients at the same time.",
@@ -584,6 +589,7 @@ public enum Rule {
         LISTS("lists"),
         DETACHING("outlivesClient"),
         REVOKING("outlivesClient, if holder() reports the lease"),
+        READING("outlivesClient, if holder() is implemented"),
         CLIENT("the client, on every store");
 
         public final String text;

@@ -22,7 +22,7 @@ public final class FeatureRules {
         return switch (rule.scope) {
             case MARKS, MARK_REPLIES, MARK_EVENTS -> declared.get().marks() ? null : "marks is not declared";
             case LISTS -> declared.get().lists() ? null : "lists is not declared";
-            case OUTLIVES_CLIENT, ADOPTIONS, DETACHING, REVOKING ->
+            case OUTLIVES_CLIENT, ADOPTIONS, DETACHING, REVOKING, READING ->
                 declared.get().outlivesClient() ? null : "outlivesClient is not declared";
             default -> null;
         };
@@ -52,7 +52,7 @@ public final class FeatureRules {
         String method = switch (failed.rule().scope) {
             case LISTS -> "holders";
             case DETACHING -> "detached";
-            case REVOKING -> "holder";
+            case REVOKING, READING -> "holder";
             default -> "advance";
         };
         try (LockBackend backend = store.connect()) {
@@ -80,6 +80,7 @@ public final class FeatureRules {
                         case R9_12 -> DetachTrials.manyTickets(trial);
                         case R9_13 -> DetachTrials.waiterFollowsHeir(trial);
                         case R9_14 -> RevokeTrials.noOverlap(trial);
+                        case R9_15 -> HolderTrials.acknowledgedWrites(trial);
                         default -> throw new IllegalArgumentException(rule.number());
                     });
         } catch (Trial.Untestable e) {
