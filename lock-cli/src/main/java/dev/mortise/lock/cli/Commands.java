@@ -27,7 +27,7 @@ final class Commands {
             Examples:
               mortise run deploy --store redis://cache -- ./deploy.sh
               mortise run backup --wait 5m -- ./backup.sh
-              mortise run report --once-per 55m -q -E 0 -- ./report.sh
+              mortise run report --once-per 55m -q --done-exit-code 0 -- ./report.sh
               mortise list --json""".replace("\n", "%n");
 
     private Commands() {}
@@ -69,19 +69,26 @@ final class Commands {
                 .addOption(passwordFile())
                 .addOption(value(
                         "DURATION",
-                        "How long to wait for the lock; a number means seconds, and 0 tries once. Default: no limit.",
+                        "How long to wait for the lock; a number means seconds, and 0 tries once. Default: no limit; 0 for a job.",
                         "-w",
                         "--wait",
                         "--timeout"))
                 .addOption(flag("Do not wait: the same as --wait 0.", "-n", "--nb", "--nonblock"))
                 .addOption(value(
                         "TIME",
-                        "Skip the command if this scheduled time, or a later one, was started before: 2026-03-01T02:00Z or 2026-03-01. A crash does not repeat the slot.",
+                        "Skip the command if this scheduled time, or a later one, was started before: 2026-03-01T02:00Z or 2026-03-01. Without --until-done, a crash does not repeat the slot.",
                         "--slot"))
                 .addOption(value(
                         "DURATION",
-                        "Skip the command if it was started less than this long ago. Choose less than the period of the timer: 55m for an hourly job.",
+                        "After this run starts, skip later ones for this long. Choose less than the period of the timer: 55m for an hourly job.",
                         "--once-per"))
+                .addOption(flag(
+                        "With --slot or --once-per: count a run only if it exits with 0. Servers that --wait take over one that fails.",
+                        "--until-done"))
+                .addOption(value(
+                        "N",
+                        "Exit code if the job was already done, as opposed to blocked by another run. Default: that of -E.",
+                        "--done-exit-code"))
                 .addOption(flag("Take an exclusive lock, which is the default.", "-x", "-e", "--exclusive"))
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
                 .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))

@@ -125,7 +125,7 @@ final class OperatorCommands {
         if (owner != null && freeWithin.isPresent()) {
             System.out.println(Text.quoted(name) + " was taken from " + escaped(owner)
                     + (freeWithin.get().isZero()
-                            ? ", an unused ticket, and is free"
+                            ? ", which no process was using, and is free"
                             : "; it stays unavailable while that holder may still work, for at most "
                                     + seconds(freeWithin.get()) + " s"));
             return 0;

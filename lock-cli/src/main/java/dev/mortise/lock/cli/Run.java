@@ -33,7 +33,6 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     private final int command;
     private final Duration lease;
     private final Admission admission;
-    private final int conflict;
     private final boolean foreground;
 
     private final Thread main = Thread.currentThread();
@@ -55,7 +54,6 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             int command,
             Duration lease,
             Admission admission,
-            int conflict,
             boolean foreground) {
         this.store = store;
         this.name = name;
@@ -63,7 +61,6 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         this.command = command;
         this.lease = lease;
         this.admission = admission;
-        this.conflict = conflict;
         this.foreground = foreground;
     }
 
@@ -121,27 +118,34 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     }
 
     private int withGuardian(Guardian guardian) throws Failure, InterruptedException {
-        try (LockClient client = LockClient.builder(store.uri, store.options)
+        return admission.run(() -> connect(guardian), name, (lease, release) -> {
+            held = lease;
+            try {
+                lease.onLoss(this);
+                return underLock(guardian, lease);
+            } finally {
+                held = null;
+                if (release) {
+                    release(lease);
+                }
+            }
+        });
+    }
+
+    private LockClient connect(Guardian guardian) throws Failure, InterruptedException {
+        throwIfSignalled();
+        LockClient client = LockClient.builder(store.uri, store.options)
                 .lease(lease)
                 .listener(this)
-                .build()) {
+                .build();
+        try {
             guardian.awaitReady();
             // SQLite's driver runs a program when it is loaded, and swallows the interrupt of that wait.
             throwIfSignalled();
-            Lease lease = admission.acquire(client.lock(name)).orElse(null);
-            if (lease == null) {
-                return conflict;
-            }
-            held = lease;
-            int code;
-            try {
-                lease.onLoss(this);
-                code = underLock(guardian, lease);
-            } finally {
-                held = null;
-                release(lease);
-            }
-            return code;
+            return client;
+        } catch (Throwable e) {
+            client.close();
+            throw e;
         }
     }
 

@@ -39,7 +39,6 @@ final class RunOptions {
             Text.beQuiet();
         }
         Admission admission = admission(parsed);
-        int conflict = conflict(parsed.matchedOptionValue("--conflict-exit-code", null));
         boolean foreground = parsed.hasMatchedOption("--foreground");
         Store store =
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
@@ -50,7 +49,6 @@ final class RunOptions {
                 line == null ? command : 0,
                 lease(parsed, store),
                 admission,
-                conflict,
                 foreground);
     }
 
@@ -75,23 +73,35 @@ final class RunOptions {
         Duration patience = patience(parsed);
         String slot = parsed.matchedOptionValue("--slot", null);
         String interval = parsed.matchedOptionValue(ONCE_PER.name(), null);
+        boolean untilDone = parsed.hasMatchedOption("--until-done");
+        int conflict = Objects.requireNonNullElse(exitCode(parsed, "--conflict-exit-code"), Failure.CONFLICT);
+        Integer done = exitCode(parsed, "--done-exit-code");
         if (slot == null && interval == null) {
-            return patience == null ? Admission.unlimitedWait() : Admission.within(patience);
+            if (untilDone || done != null) {
+                throw new Failure(
+                        Failure.USAGE, "--until-done and --done-exit-code are for jobs; add --slot or --once-per");
+            }
+            return Admission.waiting(patience, conflict);
         }
-        if (patience != null && !patience.isZero()) {
-            throw new Failure(Failure.USAGE, "--slot and --once-per skip a run whose lock is held; remove --wait");
-        }
-        if (interval == null) {
-            return Admission.once(slot(Objects.requireNonNull(slot)));
-        }
-        if (slot != null) {
+        if (slot != null && interval != null) {
             throw new Failure(Failure.USAGE, "--slot and --once-per are mutually exclusive; give one of them");
         }
-        Duration least = ONCE_PER.parse(interval);
-        if (least.isZero()) {
+        Duration least = interval == null ? Duration.ZERO : ONCE_PER.parse(interval);
+        if (interval != null && least.isZero()) {
             throw new Failure(Failure.USAGE, "--once-per must be longer than 0, such as 55m");
         }
-        return Admission.atMostEvery(least);
+        if (untilDone && patience == null) {
+            throw new Failure(
+                    Failure.USAGE,
+                    "--until-done needs --wait: how long this server stands by to take over a run that fails, such as 1h");
+        }
+        return new ScheduledRun(
+                slot == null ? null : slot(slot),
+                least,
+                untilDone,
+                patience == null ? Duration.ZERO : patience,
+                conflict,
+                done);
     }
 
     private static Instant slot(String text) throws Failure {
@@ -118,9 +128,10 @@ final class RunOptions {
         return Duration.ZERO;
     }
 
-    private static int conflict(@Nullable String text) throws Failure {
+    private static @Nullable Integer exitCode(ParseResult parsed, String option) throws Failure {
+        String text = parsed.matchedOptionValue(option, null);
         if (text == null) {
-            return Failure.CONFLICT;
+            return null;
         }
         try {
             int code = Integer.parseInt(text);
@@ -130,6 +141,6 @@ final class RunOptions {
         } catch (NumberFormatException e) {
             // Reported below.
         }
-        throw new Failure(Failure.USAGE, "--conflict-exit-code must be a number from 0 to 255");
+        throw new Failure(Failure.USAGE, option + " must be a number from 0 to 255");
     }
 }

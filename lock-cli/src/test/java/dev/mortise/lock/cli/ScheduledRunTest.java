@@ -2,12 +2,18 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -29,6 +35,45 @@ class ScheduledRunTest extends CommandTest {
         assertThat(Files.readAllLines(runs)).hasSize(1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"--slot, 2026-03-01T02:00Z", "--once-per, 1h"})
+    void aServerThatStandsByTakesOverARunThatFails(String option, String value) throws Exception {
+        Path runs = folder.resolve("runs");
+        String failsOnce = "echo ran >> '" + runs + "'; test $(wc -l < '" + runs + "') -gt 1 || exit 3";
+        String[] job = {"run", "job", option, value, "--until-done", "--wait=1m", "--done-exit-code=9", "-c", failsOnce
+        };
+        List<Mortise> servers = List.of(Mortise.start(processes, folder, job), Mortise.start(processes, folder, job));
+        assertThat(List.of(servers.get(0).exit(), servers.get(1).exit())).containsExactlyInAnyOrder(3, 0);
+        ends(9, job);
+        assertThat(Files.readAllLines(runs)).hasSize(2);
+    }
+
+    @Test
+    void aRunThatIsBlockedIsNotReportedAsDone() throws Exception {
+        Path started = folder.resolve("started");
+        Mortise.start(processes, folder, "run", "job", "--slot=2026-03-01", "-c", "touch '" + started + "'; sleep 600");
+        await().atMost(Mortise.LONG).until(() -> Files.exists(started));
+        assertThat(ends(0, "run", "job", "--slot=2026-03-01", "-q", "--done-exit-code=0", "--", "false")
+                        .err())
+                .isEmpty();
+        assertThat(ends(1, "run", "job", "--slot=2026-03-02", "-q", "--done-exit-code=0", "--", "true")
+                        .err())
+                .contains("another run holds its lock");
+    }
+
+    @Test
+    void aJobWaitsForAStoreThatIsDownWhenItStarts() throws Exception {
+        AtomicInteger attempts = new AtomicInteger();
+        Admission job = new ScheduledRun(Instant.now(), Duration.ZERO, true, Duration.ofMinutes(1), 1, null);
+        Admission.Connector connect = () -> {
+            if (attempts.incrementAndGet() < 3) {
+                throw LockStoreException.transientFailure("memory", "connection refused", "start it", false, null);
+            }
+            return LockClient.builder(new InMemoryBackend()).build();
+        };
+        assertThat(job.run(connect, "job", (lease, release) -> 7)).isEqualTo(7);
+    }
+
     @Test
     void aMarkFarAheadIsAnErrorUntilItIsReset() throws Exception {
         assertThat(ends(0, "run", "job", "--slot", "2999-01-01", "--", "true").err())
@@ -46,7 +91,9 @@ class ScheduledRunTest extends CommandTest {
     @ParameterizedTest
     @CsvSource({
         "--slot=2026-01-01, --once-per=1h, give one",
-        "--once-per=1h, --wait=5, remove --wait",
+        "--once-per=1h, --until-done, needs --wait",
+        "--until-done, --wait=5, add --slot",
+        "--once-per=1h, --done-exit-code=256, from 0 to 255",
         "--once-per=0, -n, longer than 0"
     })
     void contradictionsAreRefused(String first, String second, String remedy) throws Exception {

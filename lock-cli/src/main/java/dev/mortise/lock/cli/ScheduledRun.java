@@ -1,0 +1,100 @@
+package dev.mortise.lock.cli;
+
+import dev.mortise.lock.Job;
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.LockBody;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Outcome;
+import java.time.Duration;
+import java.time.Instant;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Admits a command as a {@link Job}.
+ *
+ * @param slot null if the job has an interval instead
+ * @param done the exit code if nothing was left to do; null to treat that like a blocked run
+ */
+record ScheduledRun(
+        @Nullable Instant slot,
+        Duration interval,
+        boolean untilDone,
+        Duration patience,
+        int conflict,
+        @Nullable Integer done)
+        implements Admission {
+    /** How long a job without patience retries a store that is down when its timer fires. */
+    private static final Duration SHORT_OUTAGE = Duration.ofSeconds(3);
+
+    /** Keeps a command that failed from being marked as done. */
+    private static final class CommandFailed extends Exception {
+        private static final long serialVersionUID = 1;
+    }
+
+    @Override
+    public int run(Connector connect, String name, Work work) throws Failure, InterruptedException {
+        long start = System.nanoTime();
+        int[] code = {-1};
+        try (LockClient client = connect(connect, start)) {
+            Duration left = patience.minusNanos(System.nanoTime() - start);
+            Outcome outcome = call(client.job(name), left.isNegative() ? Duration.ZERO : left, lease -> {
+                code[0] = work.run(lease, !untilDone);
+                if (code[0] != 0) {
+                    throw new CommandFailed();
+                }
+            });
+            return outcome == Outcome.RAN ? 0 : skipped(name, outcome);
+        } catch (CommandFailed | LeaseLostException e) {
+            if (code[0] < 0 && e instanceof LeaseLostException lost) {
+                throw lost;
+            }
+            return code[0];
+        } catch (IllegalStateException e) {
+            throw Failure.refusedByStore(e);
+        } catch (Failure | InterruptedException | RuntimeException e) {
+            throw e;
+        } catch (Exception e) {
+            throw new AssertionError("the work throws no other exception", e);
+        }
+    }
+
+    private LockClient connect(Connector connect, long start) throws Failure, InterruptedException {
+        while (true) {
+            try {
+                return connect.get();
+            } catch (LockStoreException e) {
+                Duration waited = Duration.ofNanos(System.nanoTime() - start);
+                if (!e.isTransient() || (waited.compareTo(patience) >= 0 && waited.compareTo(SHORT_OUTAGE) >= 0)) {
+                    throw e;
+                }
+                Thread.sleep(250);
+            }
+        }
+    }
+
+    private Outcome call(Job job, Duration left, LockBody<Exception> body) throws Exception {
+        if (slot == null) {
+            return untilDone ? job.untilDoneEvery(interval, left, body) : job.atMostEvery(interval, left, body);
+        }
+        return untilDone ? job.untilDone(slot, left, body) : job.atMostOnce(slot, left, body);
+    }
+
+    private int skipped(String name, Outcome outcome) {
+        String start = Text.quoted(name) + " is skipped: ";
+        if (outcome == Outcome.ALREADY_DONE) {
+            Text.notice(start
+                    + (slot == null
+                            ? "the interval of its last run has not passed"
+                            : "slot " + slot + " or a later one " + (untilDone ? "is done" : "has already started")));
+            return done == null ? conflict : done;
+        }
+        String blocked = start + "it is due, but another run holds its lock; see mortise status";
+        if (done == null) {
+            Text.notice(blocked);
+        } else {
+            Text.complain(blocked);
+        }
+        return conflict;
+    }
+}

@@ -1,0 +1,314 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Reservation;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.etcd.EtcdServer;
+import dev.mortise.lock.jdbc.MariaDbServer;
+import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.redlock.RedlockLocks;
+import dev.mortise.lock.zookeeper.ZooKeeperServer;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntFunction;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.AfterParameterizedClassInvocation;
+import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The recipes on each real store, with two clients. */
+@RealTime
+@ParameterizedClass
+@ValueSource(
+        strings = {"redis", "redlock", "etcd", "zookeeper", "postgresql", "postgresql-table", "mariadb", "h2", "sqlite"
+        })
+class RecipesOnStoresTest {
+    private static final Duration LONG = Duration.ofMinutes(2);
+    private static final Deque<AutoCloseable> SERVERS = new ArrayDeque<>();
+    private static String uri = "";
+
+    @Parameter
+    String kind;
+
+    private final ExecutorService threads = Executors.newCachedThreadPool();
+    private final LockClient one = connect();
+    private final LockClient two = connect();
+
+    private static <T extends AutoCloseable> T own(T server) {
+        SERVERS.push(server);
+        return server;
+    }
+
+    @BeforeParameterizedClassInvocation
+    static void start(String kind, @TempDir Path folder) {
+        uri = switch (kind) {
+            case "redis" -> "redis://127.0.0.1:" + own(new RedisServer()).port();
+            case "etcd" -> "etcd://127.0.0.1:" + own(new EtcdServer()).port();
+            case "zookeeper" -> "zookeeper://" + own(new ZooKeeperServer()).connectString();
+            case "postgresql", "postgresql-table" ->
+                own(new PostgresServer()).url() + (kind.endsWith("table") ? "?strategy=table" : "");
+            case "mariadb" -> own(new MariaDbServer()).url("test");
+            case "h2" -> "jdbc:h2:file:" + folder.resolve("h2");
+            case "sqlite" -> "jdbc:sqlite:" + folder.resolve("locks.db");
+            default ->
+                Stream.generate(() -> "127.0.0.1:" + own(new RedisServer()).port())
+                        .limit(3)
+                        .collect(Collectors.joining(",", "redlock://", ""));
+        };
+        if (kind.equals("redlock")) {
+            RedlockLocks.initialise(uri, Map.of());
+        }
+    }
+
+    @AfterParameterizedClassInvocation(injectArguments = false)
+    static void stop() throws Exception {
+        while (!SERVERS.isEmpty()) {
+            SERVERS.pop().close();
+        }
+    }
+
+    private static LockClient connect() {
+        return LockClient.connect(uri, uri.matches("jdbc:(postgresql|mariadb):.*") ? Map.of("user", "test") : Map.of());
+    }
+
+    @AfterEach
+    void close() {
+        threads.shutdownNow();
+        one.close();
+        two.close();
+    }
+
+    private <T> List<T> inParallel(int count, IntFunction<Callable<T>> task) throws Exception {
+        List<T> results = new ArrayList<>();
+        for (Future<T> future :
+                threads.invokeAll(IntStream.range(0, count).mapToObj(task).toList(), 8, TimeUnit.MINUTES)) {
+            results.add(future.get());
+        }
+        return results;
+    }
+
+    private LockClient client(int index) {
+        return index % 2 == 0 ? one : two;
+    }
+
+    private static void fail(Object leases) {
+        throw new ArithmeticException("expected by the test");
+    }
+
+    @Test
+    void aReservationSurvivesAFailedBodyAndEndsOnce() throws Exception {
+        if (!one.guarantees().outlivesClient()) {
+            assertThatThrownBy(() -> one.lock("a").tryReserve(LONG)).hasMessageContaining("reservation row");
+            assertThatThrownBy(() -> one.once("a", LONG)).hasMessageContaining("your own data");
+            return;
+        }
+        String id = one.all("ride", "driver").tryReserve(LONG).orElseThrow().id();
+        assertThatThrownBy(() -> two.reservation(id).complete(RecipesOnStoresTest::fail))
+                .isInstanceOf(ArithmeticException.class);
+        assertThat(two.lock("ride").tryAcquire()).isEmpty();
+        assertThat(one.lock("driver").tryReserve(LONG)).isEmpty();
+        assertThat(one.reservation(id).extend(Duration.ofHours(1))).isEqualTo(Reservation.Result.DONE);
+        assertThat(two.reservation(id).remaining().orElseThrow()).isGreaterThan(LONG);
+        assertThat(inParallel(
+                        4,
+                        i -> () -> client(i).reservation(id).withPatience(LONG).cancel()))
+                .containsOnlyOnce(Reservation.Result.DONE)
+                .doesNotContain(Reservation.Result.IN_USE);
+        assertThat(one.reservation(id).remaining()).isEmpty();
+        assertThat(two.all("ride", "driver").tryReserve(LONG)).isPresent();
+
+        assertThatThrownBy(() -> one.once("event", LONG).run(RecipesOnStoresTest::fail))
+                .isInstanceOf(ArithmeticException.class);
+        assertThat(inParallel(4, i -> () -> client(i).once("event", LONG).run(LONG, lease -> {})))
+                .containsOnlyOnce(Outcome.RAN)
+                .doesNotContain(Outcome.BUSY);
+    }
+
+    @Test
+    void deadlinesHoldThroughALongBodyAndAClosedClient() throws Exception {
+        if (!one.guarantees().outlivesClient()) {
+            assertThat(one.guarantees().whyNoHandover()).isPresent();
+            return;
+        }
+        Duration time = Duration.ofSeconds(3);
+        String paid = one.lock("paid").tryReserve(time).orElseThrow().id();
+        assertThat(two.reservation(paid).complete(leases -> {
+                    assertThat(one.once("forgotten", time).run(lease -> {})).isEqualTo(Outcome.RAN);
+                    try (LockClient leaving = connect()) {
+                        Reservation abandoned =
+                                leaving.lock("abandoned").tryReserve(time).orElseThrow();
+                        assertThatThrownBy(() -> abandoned.complete(inside -> {
+                                    leaving.close();
+                                    fail(inside);
+                                }))
+                                .isInstanceOf(ArithmeticException.class);
+                    }
+                    await().atMost(LONG)
+                            .until(() -> one.holder("forgotten#once").isEmpty());
+                    await().atMost(LONG)
+                            .until(() -> one.lock("abandoned").tryReserve(LONG).isPresent());
+                    assertThat(one.reservation(paid).remaining()).contains(Duration.ZERO);
+                    assertThat(one.lock("paid").tryReserve(LONG)).isEmpty();
+                }))
+                .isEqualTo(Reservation.Result.DONE);
+        assertThat(one.lock("paid").tryReserve(LONG)).isPresent();
+    }
+
+    @Test
+    void aSlotIsCompletedAlthoughItsFirstRunFails() throws Exception {
+        Instant slot = Instant.now();
+        AtomicInteger runs = new AtomicInteger();
+        List<String> outcomes = inParallel(4, i -> () -> {
+            try {
+                return client(i)
+                        .job("job")
+                        .untilDone(slot, LONG, lease -> {
+                            if (runs.incrementAndGet() == 1) {
+                                fail(lease);
+                            }
+                        })
+                        .name();
+            } catch (ArithmeticException e) {
+                return "failed";
+            }
+        });
+        assertThat(outcomes).containsExactlyInAnyOrder("failed", "RAN", "ALREADY_DONE", "ALREADY_DONE");
+        one.lock("job").skipFor(Duration.ofDays(3));
+        assertThat(two.job("job").atMostOnce(slot.plusSeconds(1), Duration.ZERO, lease -> {}))
+                .isEqualTo(Outcome.ALREADY_DONE);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {3, 8})
+    void busyThreadsOfOneClientStarveNoOther(int busy) throws Exception {
+        String name = "permits" + busy;
+        AtomicInteger inside = new AtomicInteger();
+        AtomicBoolean served = new AtomicBoolean();
+        CountDownLatch running = new CountDownLatch(10);
+        assertThat(inParallel(busy + 1, i -> () -> {
+                    if (i < busy) {
+                        while (!served.get()) {
+                            one.permits(name, 3).run(lease -> {
+                                assertThat(inside.incrementAndGet()).isLessThanOrEqualTo(3);
+                                running.countDown();
+                                Thread.sleep(20);
+                                inside.decrementAndGet();
+                            });
+                        }
+                        return true;
+                    }
+                    try {
+                        return running.await(2, TimeUnit.MINUTES)
+                                && two.permits(name, 3).tryRun(LONG, lease -> {})
+                                && two.permits(name, 3)
+                                        .tryRun(
+                                                3,
+                                                LONG,
+                                                all -> assertThat(inside).hasValue(0));
+                    } finally {
+                        served.set(true);
+                    }
+                }))
+                .containsOnly(true);
+    }
+
+    @Test
+    void readersOverlapAndAWriterIsAlone() throws Exception {
+        CyclicBarrier together = new CyclicBarrier(8);
+        assertThat(inParallel(
+                        8,
+                        i -> () -> client(i)
+                                .shared("s")
+                                .tryRead(Duration.ZERO, lease -> together.await(2, TimeUnit.MINUTES))))
+                .containsOnly(true);
+        AtomicInteger readers = new AtomicInteger();
+        AtomicInteger writes = new AtomicInteger();
+        assertThat(inParallel(5, i -> () -> {
+                    while (writes.get() < 2) {
+                        if (i == 0) {
+                            two.shared("s").write(lease -> {
+                                assertThat(readers).hasValue(0);
+                                assertThat(one.shared("s").tryRead(Duration.ZERO, inner -> {}))
+                                        .isFalse();
+                                writes.incrementAndGet();
+                            });
+                        } else {
+                            one.shared("s").read(lease -> {
+                                readers.incrementAndGet();
+                                Thread.sleep(20);
+                                readers.decrementAndGet();
+                            });
+                        }
+                    }
+                    return true;
+                }))
+                .containsOnly(true);
+    }
+
+    @Test
+    @Slow("reserves and sells 20,000 seats")
+    void flashSale() throws Exception {
+        assumeTrue(List.of("redis", "postgresql", "etcd").contains(kind));
+        int seats = 20_000;
+        int buyers = 16;
+        long start = System.nanoTime();
+        List<List<String>> ids = inParallel(buyers, i -> () -> {
+            List<String> own = new ArrayList<>();
+            for (int seat = i; seat < seats; seat += buyers) {
+                own.add(client(i)
+                        .lock("sale/" + seat)
+                        .tryReserve(Duration.ofHours(1))
+                        .orElseThrow()
+                        .id());
+            }
+            return own;
+        });
+        long reserved = System.nanoTime();
+        assertThat(two.lock("sale/0").tryReserve(LONG)).isEmpty();
+        AtomicInteger sold = new AtomicInteger();
+        assertThat(inParallel(buyers, i -> () -> {
+                    for (String id : ids.get(i)) {
+                        assertThat(client(i + 1).reservation(id).complete(leases -> sold.incrementAndGet()))
+                                .isEqualTo(Reservation.Result.DONE);
+                    }
+                    return true;
+                }))
+                .containsOnly(true);
+        System.out.printf(
+                "%s: reserved in %d s, sold in %d s%n",
+                kind, (reserved - start) / 1_000_000_000, (System.nanoTime() - reserved) / 1_000_000_000);
+        assertThat(sold).hasValue(seats);
+        assertThat(one.holders("sale/", 1)).isEmpty();
+    }
+}
