@@ -63,7 +63,8 @@ public final class Job {
     /**
      * Runs the body unless this slot or a later one was completed. The slot is marked after the body has returned, so if
      * the body throws or its process dies, a caller that is still waiting runs it. Choose a patience that is longer than
-     * a run plus {@linkplain dev.mortise.lock.spi.Guarantees#freedWithin the expiry of a lease}.
+     * a run plus {@linkplain dev.mortise.lock.spi.Guarantees#freedWithin the expiry of a lease}. A call does not retry
+     * its own body, and a completed later slot supersedes this one.
      *
      * <p>A completed slot repeats only if its runner loses the lease, dies or cannot reach the store between the body and
      * the mark. In the last case the outcome is still {@link Outcome#RAN}, and a warning is logged.

@@ -17,7 +17,7 @@ import java.util.Objects;
  * }</pre>
  *
  * <p>The body runs under the lock {@code NAME#once}. When it returns, that lock's claim becomes a record of the success,
- * which the store deletes after the given time. A body that throws, crashes or loses its lease is not remembered, so
+ * which expires after the given time; a database keeps the free row until it is pruned. A body that throws, crashes or loses its lease is not remembered, so
  * the next call runs it. The same holds if the store stays unavailable between the body and the record; the outcome is
  * then {@link Outcome#RAN}, and a warning is logged.
  */

@@ -29,6 +29,9 @@ final class ReleasedApi {
         List<String> breaks = new ArrayList<>();
         before.stream()
                 .filter(line -> !after.contains(line))
+                // A final class may implement further interfaces.
+                .filter(line -> !line.contains(": final class implements ")
+                        || after.stream().noneMatch(now -> now.startsWith(line + ", ")))
                 .forEach(line -> breaks.add("removed or changed: " + line));
         String type = "";
         for (String line : current) {
