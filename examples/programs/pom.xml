@@ -13,7 +13,7 @@
 
   <artifactId>example-programs</artifactId>
   <name>Example programs</name>
-  <description>A checkout, a ride offer, a nightly job, an auction and a leader election.</description>
+  <description>A checkout, a ride offer, a nightly job, a webhook, an auction and a leader election.</description>
 
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>

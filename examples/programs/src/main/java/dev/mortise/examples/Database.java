@@ -28,7 +28,7 @@ final class Database {
      *
      * @throws dev.mortise.lock.jdbc.StaleTokenException if a later holder of one of the locks has been here
      */
-    List<String> execute(List<Lease> leases, String sql, Object... parameters) throws SQLException {
+    List<String> execute(Iterable<Lease> leases, String sql, Object... parameters) throws SQLException {
         try (Connection transaction = DriverManager.getConnection(url)) {
             transaction.setAutoCommit(false);
             for (Lease lease : leases) {
@@ -42,6 +42,10 @@ final class Database {
 
     List<String> execute(Lease lease, String sql, Object... parameters) throws SQLException {
         return execute(List.of(lease), sql, parameters);
+    }
+
+    boolean exists(Iterable<Lease> leases, String sql, Object... parameters) throws SQLException {
+        return !execute(leases, sql, parameters).isEmpty();
     }
 
     private static List<String> query(Connection connection, String sql, Object[] parameters) throws SQLException {

@@ -5,6 +5,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.locks.LockSupport;
 
 /** A candidate that writes a heartbeat while it leads, and reports who the leader is. It runs until it is stopped. */
 public final class Leader {
@@ -25,11 +26,14 @@ public final class Leader {
                     Thread.sleep(work.toMillis());
                 }
             });
-            follow(election);
+            Thread follower = new Thread(() -> follow(election));
+            follower.setDaemon(true);
+            follower.start();
+            election.await();
         });
     }
 
-    private static void follow(Election election) throws InterruptedException {
+    private static void follow(Election election) {
         String last = "";
         while (true) {
             String leader = describe(election);
@@ -37,7 +41,7 @@ public final class Leader {
                 System.out.println("the leader is " + leader);
                 last = leader;
             }
-            Thread.sleep(500);
+            LockSupport.parkNanos(Duration.ofMillis(500).toNanos());
         }
     }
 

@@ -2,11 +2,14 @@ package dev.mortise.examples;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockException;
+import dev.mortise.lock.LockStores;
+import dev.mortise.lock.Stakes;
 import dev.mortise.lock.spi.Option;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.SQLException;
+import java.time.DateTimeException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
@@ -37,7 +40,7 @@ final class Options {
                 values.put(pair[0], pair.length == 2 ? pair[1] : args[++i]);
             }
             program.run(new Options(values));
-        } catch (IllegalArgumentException | IllegalStateException | LockException | IOException e) {
+        } catch (IllegalArgumentException | IllegalStateException | LockException | IOException | DateTimeException e) {
             System.err.println("error: " + e.getMessage());
             System.exit(1);
         }
@@ -58,6 +61,11 @@ final class Options {
     LockClient connect() throws IOException {
         String store = text("--store");
         return LockClient.connect(store.isEmpty() ? "jdbc:sqlite:" + folder().resolve("locks.db") : store);
+    }
+
+    /** Fails now, and not in the first request, if the store has no hand-over. */
+    LockClient connectWithHandover() throws IOException {
+        return LockStores.of(connect()).withHandover(Stakes.LOW);
     }
 
     /** One file per store, because tokens of different stores cannot be compared. The query is not part of its identity. */

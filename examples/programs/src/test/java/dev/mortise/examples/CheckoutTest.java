@@ -1,64 +1,109 @@
 package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.testing.ServerProcess;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 @RealTime
 class CheckoutTest extends Programs {
-    private static final String REFUSED = "409";
-
-    private static final HttpClient HTTP = HttpClient.newHttpClient();
-
-    private static String url(ServerProcess server, String name) {
-        return awaitOutput(server, name + " listens on (\\S+)\n");
-    }
-
-    /** The body of a successful response, else its status. */
-    static String send(String method, String url) throws Exception {
-        HttpResponse<String> response = HTTP.send(
-                HttpRequest.newBuilder(URI.create(url))
-                        .method(method, HttpRequest.BodyPublishers.noBody())
-                        .build(),
-                HttpResponse.BodyHandlers.ofString());
-        return response.statusCode() == 200 ? response.body().strip() : String.valueOf(response.statusCode());
-    }
+    private static final String TAKEN = "409 the seat is taken";
+    private static final String ENDED = "409 the order has ended";
 
     @Test
-    void aReservationOutlivesTheServerThatMadeIt() throws Exception {
-        ServerProcess killed = start(Checkout.class, sqlite(), "--servers", "cart");
+    void anOrderOutlivesAServerThatIsKilledDuringItsPayment() throws Exception {
+        ServerProcess killed = start(Checkout.class, sqlite(), "--work", "10m");
+        String order = post(url(killed, "cart") + "/reserve/A1");
         ServerProcess survivor = start(Checkout.class, sqlite());
-        String order = send("POST", url(killed, "cart") + "/reserve/A1");
-        assertThat(send("POST", url(killed, "cart") + "/address/" + order)).isEqualTo("saved");
-        killed.kill();
-
         String cart = url(survivor, "cart");
         String payment = url(survivor, "payment");
-        assertThat(send("POST", cart + "/reserve/A1")).isEqualTo(REFUSED);
-        assertThat(send("GET", payment + "/order/" + order)).matches("[45]\\d\\d s left");
-        assertThat(send("POST", payment + "/pay/" + order)).isEqualTo("paid");
-        assertThat(send("POST", payment + "/pay/" + order)).isEqualTo(REFUSED);
-        assertThat(send("POST", cart + "/reserve/A1")).isEqualTo(REFUSED);
+        CompletableFuture<String> unused = send("POST", url(killed, "payment") + "/pay/" + order);
+        awaitOutput(killed, "charging " + order);
+        assertThat(post(payment + "/pay/" + order)).isEqualTo(RETRY);
+        killed.kill();
+
+        assertThat(post(cart + "/reserve/A1")).isEqualTo(TAKEN);
+        assertThat(post(cart + "/address/" + order)).isEqualTo("saved");
+        assertThat(send("GET", payment + "/order/" + order).join()).matches("\\d+ s left");
+        assertThat(postWhile(RETRY, payment + "/pay/" + order)).isEqualTo("paid");
+        assertThat(post(payment + "/pay/" + order)).isEqualTo("paid");
+        assertThat(post(cart + "/reserve/A1")).isEqualTo(TAKEN);
         assertThat(column("SELECT id FROM orders WHERE paid")).containsExactly(order);
     }
 
     @Test
-    void requestsDoNotExtendAReservation() throws Exception {
-        ServerProcess servers = start(Checkout.class, sqlite(), "--hold", "5s");
+    void aFailedWriteNeitherBlocksASeatNorEndsAnOrder() throws Exception {
+        ServerProcess servers = start(Checkout.class, sqlite());
         String cart = url(servers, "cart");
-        String order = send("POST", cart + "/reserve/A1");
-        assertThat(order).hasSize(36);
-        await().atMost(PATIENCE)
-                .until(() -> send("POST", cart + "/address/" + order).equals(REFUSED));
+        String payment = url(servers, "payment");
+        failWrites("INSERT ON orders");
+        assertThat(post(cart + "/reserve/A1")).isEqualTo(RETRY);
+        repairWrites();
+        String order = post(cart + "/reserve/A1");
+        assertThat(order).matches(ID);
 
-        assertThat(send("POST", url(servers, "payment") + "/pay/" + order)).isEqualTo(REFUSED);
-        await().atMost(PATIENCE).until(() -> send("POST", cart + "/reserve/A1").length() == 36);
+        failWrites("UPDATE ON orders");
+        assertThat(post(cart + "/address/" + order)).isEqualTo(RETRY);
+        assertThat(post(payment + "/pay/" + order)).isEqualTo(RETRY);
+        repairWrites();
+
+        assertThat(post(cart + "/reserve/A1")).isEqualTo(TAKEN);
+        assertThat(post(cart + "/address/" + order)).isEqualTo("saved");
+        assertThat(post(payment + "/pay/" + order)).isEqualTo("paid");
+        assertThat(column("SELECT id FROM orders WHERE paid")).containsExactly(order);
+    }
+
+    @Test
+    void simultaneousRequestsSellEachSeatOnceAndRefuseNoPayment() throws Exception {
+        ServerProcess first = start(Checkout.class, sqlite());
+        String pay1 = url(first, "payment") + "/pay/";
+        ServerProcess second = start(Checkout.class, sqlite());
+        String pay2 = url(second, "payment") + "/pay/";
+        String cart1 = url(first, "cart");
+        String cart2 = url(second, "cart");
+        for (int seat = 0; seat < 8; seat++) {
+            String reserve = "/reserve/" + seat;
+            List<String> orders = postAtOnce(RETRY, cart1 + reserve, cart2 + reserve, cart1 + reserve).stream()
+                    .filter(reply -> !reply.equals(TAKEN))
+                    .toList();
+            assertThat(orders).singleElement().asString().matches(ID);
+            String order = orders.get(0);
+
+            List<String> replies = postAtOnce(
+                    RETRY, pay1 + order, pay2 + order, pay2 + order, cart2 + reserve, cart1 + "/address/" + order);
+
+            assertThat(replies).startsWith("paid", "paid", "paid", TAKEN);
+            assertThat((first.log() + second.log()).lines()).containsOnlyOnce("charging " + order);
+        }
+        assertThat(column("SELECT seat FROM orders WHERE paid")).hasSize(8).doesNotHaveDuplicates();
+    }
+
+    @Test
+    void theDeadlineFreesASeatUnlessItsPaymentIsInProgress() throws Exception {
+        ServerProcess killed = start(Checkout.class, sqlite(), "--hold", "5s", "--work", "10m");
+        String pay = url(killed, "payment") + "/pay/";
+        String shortCart = url(killed, "cart");
+        ServerProcess survivor = start(Checkout.class, sqlite());
+        String cart = url(survivor, "cart");
+        String payment = url(survivor, "payment");
+        String paying = post(shortCart + "/reserve/A1");
+        CompletableFuture<String> unused = send("POST", pay + paying);
+        awaitOutput(killed, "charging " + paying);
+        String abandoned = post(shortCart + "/reserve/A2");
+
+        assertThat(postWhile("saved", cart + "/address/" + abandoned)).isEqualTo(ENDED);
+        assertThat(post(cart + "/reserve/A2")).matches(ID);
+        assertThat(post(payment + "/pay/" + abandoned)).isEqualTo(ENDED);
+        assertThat(post(cart + "/reserve/A2")).isEqualTo(TAKEN);
+        assertThat(post(cart + "/reserve/A1")).isEqualTo(TAKEN);
+
+        killed.kill();
+        String next = postWhile(TAKEN, cart + "/reserve/A1");
+        assertThat(postWhile(RETRY, payment + "/pay/" + paying)).isEqualTo(ENDED);
+        assertThat(post(payment + "/pay/" + next)).isEqualTo("paid");
+        assertThat(column("SELECT id FROM orders WHERE paid")).containsExactly(next);
     }
 }

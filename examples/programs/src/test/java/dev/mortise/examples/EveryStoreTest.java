@@ -11,6 +11,7 @@ import dev.mortise.lock.tck.testing.ServerProcess;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -44,20 +45,26 @@ class EveryStoreTest extends Programs {
     void eachProgramRuns(String kind) throws Exception {
         String store = uri(kind);
         awaitOutput(start(Auction.class, store, "--rounds", "1"), "bid 1 with token");
-        awaitOutput(start(RideOffer.class, store, "--rides", "1"), "driver/1 accepted ride/1");
-        awaitOutput(start(NightlyJob.class, store, "--rounds", "1", "--every", "1s"), "finished ");
+        awaitOutput(start(NightlyJob.class, store, "--rounds", "1", "--every", "1s"), "RAN ");
         awaitOutput(start(Leader.class, store), "leading in term");
 
-        ServerProcess checkout = start(Checkout.class, store);
         if (kind.equals("redlock") || kind.equals("zookeeper")) {
-            awaitOutput(checkout, "error: .*without hand-over");
+            for (Class<?> program : List.of(Checkout.class, RideOffer.class, Webhook.class)) {
+                awaitOutput(start(program, store), "error: .*without hand-over");
+            }
             return;
         }
-        String cart = awaitOutput(checkout, "cart listens on (\\S+)\n");
-        String order = CheckoutTest.send("POST", cart + "/reserve/A1");
-        assertThat(CheckoutTest.send("POST", cart + "/address/" + order)).isEqualTo("saved");
-        assertThat(CheckoutTest.send("POST", awaitOutput(checkout, "payment listens on (\\S+)\n") + "/pay/" + order))
-                .isEqualTo("paid");
+        ServerProcess checkout = start(Checkout.class, store);
+        String order = post(url(checkout, "cart") + "/reserve/A1");
+        assertThat(post(url(checkout, "cart") + "/address/" + order)).isEqualTo("saved");
+        assertThat(post(url(checkout, "payment") + "/pay/" + order)).isEqualTo("paid");
+
+        String dispatcher = url(start(RideOffer.class, store), "dispatcher");
+        assertThat(post(dispatcher + "/accept/" + post(dispatcher + "/offer/1/ann"))).isEqualTo("accepted");
+
+        String event = url(start(Webhook.class, store, "--work", "0"), "webhook") + "/events/1";
+        assertThat(post(event)).isEqualTo("handled");
+        assertThat(post(event)).isEqualTo("duplicate");
     }
 
     @Test

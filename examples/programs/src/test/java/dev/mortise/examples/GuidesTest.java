@@ -1,9 +1,14 @@
 package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Election;
 import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
+import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.ThreadLock;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -11,6 +16,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -61,9 +67,9 @@ class GuidesTest {
     @Test
     void interval() throws Exception {
         for (int server = 0; server < 3; server++) {
-            boolean ran =
-                    locks.lock("refresh").tryRunAtMostEvery(Duration.ofMinutes(55), lease -> ledger.add(lease.token()));
-            assertThat(ran).isEqualTo(server == 0);
+            Outcome outcome = locks.job("refresh")
+                    .atMostEvery(Duration.ofMinutes(55), Duration.ZERO, lease -> ledger.add(lease.token()));
+            assertThat(outcome).isEqualTo(server == 0 ? Outcome.RAN : Outcome.ALREADY_DONE);
         }
     }
 
@@ -85,5 +91,71 @@ class GuidesTest {
         List<String> exports = new ArrayList<>();
         locks.permits("export", 3).run(lease -> exports.add(lease.name()));
         assertThat(exports).singleElement().asString().matches("export#permit-[012]");
+    }
+
+    @Test
+    void severalPermits() throws Exception {
+        List<String> exports = new ArrayList<>();
+        locks.permits("export", 3).run(2, leases -> leases.forEach(lease -> exports.add(lease.name())));
+        assertThat(exports).hasSize(2).doesNotHaveDuplicates();
+    }
+
+    @Test
+    void severalNames() throws Exception {
+        locks.all("account/1", "account/2").run(leases -> {
+            ledger.add(leases.get("account/1").token());
+            ledger.add(leases.get("account/2").token());
+        });
+        assertThat(ledger).hasSize(2);
+    }
+
+    @Test
+    void ticket() throws Exception {
+        Lease lease = locks.lock("import").holdFor(Duration.ofMinutes(10)).acquire();
+        String ticket = lease.detach();
+
+        Optional<Lease> adopted = locks.lock("import").adopt(ticket);
+
+        assertThat(adopted.orElseThrow().token()).isGreaterThan(lease.token());
+        assertThat(locks.lock("import").checkTicket(ticket)).isEmpty();
+    }
+
+    @Test
+    void sharedLock() throws Exception {
+        SharedLock catalog = locks.shared("catalog");
+        catalog.read(lease -> ledger.add(lease.token()));
+        catalog.write(lease -> ledger.add(lease.token()));
+
+        ThreadLock reader = catalog.readLock();
+        reader.lock();
+        try {
+            ledger.add(reader.lease().token());
+        } finally {
+            reader.unlock();
+        }
+        assertThat(ledger).hasSize(3).isSorted();
+    }
+
+    @Test
+    void electionCallbacks() throws Exception {
+        Consumers consumers = new Consumers();
+        Election election =
+                locks.lock("leader").elect(lease -> consumers.start(lease.token()), lease -> consumers.stopAndWait());
+        await().atMost(Programs.PATIENCE).until(() -> consumers.term > 0);
+        election.close();
+        election.await();
+        assertThat(consumers.term).isZero();
+    }
+
+    private static final class Consumers {
+        volatile long term;
+
+        void start(long token) {
+            term = token;
+        }
+
+        void stopAndWait() {
+            term = 0;
+        }
     }
 }

@@ -1,40 +1,49 @@
 package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.testing.ServerProcess;
+import java.time.Instant;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 @RealTime
 class NightlyJobTest extends Programs {
-    @Test
-    void noSlotStartsTwiceAndTheJobOutlivesAKilledServer() throws Exception {
-        ServerProcess killed = start(NightlyJob.class, sqlite(), "--every", "500ms", "--work", "10m");
-        String unfinished = awaitOutput(killed, "started (\\S+)\n");
-        killed.kill();
+    private static final Instant FIRST = Instant.parse("2020-01-01T02:00:00Z");
 
-        List<ServerProcess> others = List.of(
-                start(NightlyJob.class, sqlite(), "--every", "500ms", "--rounds", "1000"),
-                start(NightlyJob.class, sqlite(), "--every", "500ms", "--rounds", "1000"));
-        await().atMost(PATIENCE)
-                .until(() -> slots(others, "finished").stream()
-                                .filter(slots(others, "skipped")::contains)
-                                .count()
-                        >= 4);
-        others.forEach(ServerProcess::kill);
-
-        assertThat(slots(others, "started")).doesNotHaveDuplicates().doesNotContain(unfinished);
-        assertThat(column("SELECT slot FROM reports")).doesNotHaveDuplicates().containsAll(slots(others, "finished"));
+    private ServerProcess server(String rounds, String work) {
+        return start(NightlyJob.class, sqlite(), "--first", FIRST.toString(), "--rounds", rounds, "--work", work);
     }
 
-    private static List<String> slots(List<ServerProcess> servers, String event) {
+    @Test
+    void eachSlotIsCompletedOnceDespiteAKilledServerAndAFailedWrite() throws Exception {
+        ServerProcess killed = server("1", "10m");
+        awaitOutput(killed, "started " + FIRST);
+        failWrites("INSERT ON reports");
+        ServerProcess failing = server("1", "0");
+        killed.kill();
+        awaitOutput(failing, "failed " + FIRST + ": .*disk full");
+        repairWrites();
+
+        List<ServerProcess> others = List.of(server("5", "200ms"), server("5", "200ms"));
+        others.forEach(Programs::awaitExit);
+
+        List<String> slots = Stream.iterate(FIRST, slot -> slot.plusSeconds(2))
+                .limit(5)
+                .map(Instant::toString)
+                .toList();
+        assertThat(column("SELECT slot FROM reports ORDER BY rowid")).isEqualTo(slots);
+        assertThat(slots(others, "RAN")).containsExactlyInAnyOrderElementsOf(slots);
+        assertThat(slots(others, "ALREADY_DONE")).containsExactlyInAnyOrderElementsOf(slots);
+    }
+
+    private static List<String> slots(List<ServerProcess> servers, String outcome) {
         return servers.stream()
                 .flatMap(server -> server.log().lines())
-                .filter(line -> line.startsWith(event + " "))
-                .map(line -> line.substring(event.length() + 1))
+                .filter(line -> line.startsWith(outcome + " "))
+                .map(line -> line.substring(outcome.length() + 1))
                 .toList();
     }
 }

@@ -1,0 +1,36 @@
+package dev.mortise.examples;
+
+import dev.mortise.examples.Http.Reply;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
+import java.time.Duration;
+import java.util.Map;
+
+/** An HTTP receiver of events. Their sender repeats each delivery, to any receiver, until it gets status 200. */
+public final class Webhook {
+    private Webhook() {}
+
+    public static void main(String[] args) throws Exception {
+        Options.run(args, Map.of("--remember", "3d", "--work", "1s"), options -> {
+            Duration memory = options.duration("--remember");
+            Duration work = options.duration("--work");
+            LockClient locks = options.connectWithHandover();
+            Database database = options.database("events (id TEXT, payload TEXT)");
+            Http http = new Http();
+            // Http replies 503 if the handler throws.
+            http.route("POST", "/events/", (event, payload) -> {
+                Outcome outcome = locks.once("webhook/" + event, memory).run(lease -> {
+                    System.out.println("handling " + event);
+                    Thread.sleep(work.toMillis());
+                    database.execute(lease, "INSERT INTO events VALUES (?, ?)", event, payload);
+                });
+                return switch (outcome) {
+                    case RAN -> Reply.ok("handled");
+                    case ALREADY_DONE -> Reply.ok("duplicate");
+                    case BUSY -> Reply.conflict("in progress");
+                };
+            });
+            http.start("webhook", "curl -d 'invoice paid' URL/events/1");
+        });
+    }
+}
