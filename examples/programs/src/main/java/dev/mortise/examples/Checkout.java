@@ -38,16 +38,22 @@ public final class Checkout {
 
     private static void serveCart(Orders orders) throws IOException {
         Http http = new Http();
-        http.route("POST", "/reserve/", (seat, body) -> orders.reserve(seat).map(Reply::ok).orElse(TAKEN));
+        http.route(
+                "POST",
+                "/reserve/",
+                (seat, body) -> orders.reserve(seat).map(Reply::ok).orElse(TAKEN));
         http.route("POST", "/address/", (id, body) -> orders.setAddress(id, body) ? Reply.ok("saved") : ENDED);
         http.start("cart", "order=$(curl -s -X POST URL/reserve/A1)", "curl -d 'Main Street 1' URL/address/$order");
     }
 
     private static void servePayment(Orders orders) throws IOException {
         Http http = new Http();
-        http.route("GET", "/order/", (id, body) -> orders.timeLeft(id)
-                .map(left -> Reply.ok(left.toSeconds() + " s left"))
-                .orElse(ENDED));
+        http.route(
+                "GET",
+                "/order/",
+                (id, body) -> orders.timeLeft(id)
+                        .map(left -> Reply.ok(left.toSeconds() + " s left"))
+                        .orElse(ENDED));
         http.route("POST", "/pay/", (id, body) -> switch (orders.pay(id)) {
             case DONE -> Reply.ok("paid");
             case IN_USE -> Reply.RETRY;

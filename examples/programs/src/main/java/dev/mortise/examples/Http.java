@@ -52,7 +52,8 @@ final class Http {
     void start(String name, String... commands) {
         server.start();
         String url = "http://localhost:" + server.getAddress().getPort();
-        System.out.println(name + " listens on " + url + "\n  " + String.join("\n  ", commands).replace("URL", url));
+        System.out.println(name + " listens on " + url + "\n  "
+                + String.join("\n  ", commands).replace("URL", url));
     }
 
     private static Reply handle(HttpExchange exchange, String method, String path, Route route) throws IOException {

@@ -17,8 +17,7 @@ import java.util.UUID;
  */
 public final class RideOffer {
     private static final String TABLE = "offers (id TEXT, ride TEXT, driver TEXT, reservation TEXT, state TEXT)";
-    private static final String ASSIGNED =
-            "SELECT 1 FROM offers WHERE state = 'accepted' AND (ride = ? OR driver = ?)";
+    private static final String ASSIGNED = "SELECT 1 FROM offers WHERE state = 'accepted' AND (ride = ? OR driver = ?)";
     private static final String END = "UPDATE offers SET state = ? WHERE id = ? AND state = 'open'";
 
     private final LockClient locks;

@@ -60,7 +60,8 @@ class EveryStoreTest extends Programs {
         assertThat(post(url(checkout, "payment") + "/pay/" + order)).isEqualTo("paid");
 
         String dispatcher = url(start(RideOffer.class, store), "dispatcher");
-        assertThat(post(dispatcher + "/accept/" + post(dispatcher + "/offer/1/ann"))).isEqualTo("accepted");
+        assertThat(post(dispatcher + "/accept/" + post(dispatcher + "/offer/1/ann")))
+                .isEqualTo("accepted");
 
         String event = url(start(Webhook.class, store, "--work", "0"), "webhook") + "/events/1";
         assertThat(post(event)).isEqualTo("handled");

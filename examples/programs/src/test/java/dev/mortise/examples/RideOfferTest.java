@@ -21,7 +21,8 @@ class RideOfferTest extends Programs {
 
             List<String> replies = postAtOnce(RETRY, first + "/accept/" + offer, second + "/decline/" + offer);
 
-            String state = column("SELECT state FROM offers WHERE id = '" + offer + "'").get(0);
+            String state = column("SELECT state FROM offers WHERE id = '" + offer + "'")
+                    .get(0);
             boolean accepted = state.equals("accepted");
             assertThat(replies)
                     .isEqualTo(accepted ? List.of("accepted", "409 accepted") : List.of("409 declined", "declined"));
