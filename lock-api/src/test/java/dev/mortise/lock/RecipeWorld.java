@@ -1,14 +1,18 @@
 package dev.mortise.lock;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -37,13 +41,32 @@ final class RecipeWorld implements AutoCloseable {
 
     int requests;
 
+    /** By client: whether its process has died. Its threads run on, but nothing that they do counts. */
+    final boolean[] crashed = new boolean[CLIENTS];
+
+    /** Runs before the store sees an acquire, so that a wrong variant can alter the store. */
+    Consumer<String> beforeAcquire = name -> {};
+
+    /** By client: how many more sends and arrivals of requests it lives to see; negative for all. */
+    private final int[] stepsLeft = new int[CLIENTS];
+
+    /** What a user's body throws. */
+    static final class BodyFailure extends RuntimeException {
+        private static final long serialVersionUID = 1;
+    }
+
     RecipeWorld(long seed) {
+        this(seed, LEASE_MILLIS);
+    }
+
+    RecipeWorld(long seed, long leaseMillis) {
+        Arrays.fill(stepsLeft, -1);
         random = new SplittableRandom(seed);
         for (int i = 0; i < CLIENTS; i++) {
             clients.add(LockClient.builder(backendOf(i))
                     .time(time)
                     .workers(actors)
-                    .lease(Duration.ofMillis(LEASE_MILLIS))
+                    .lease(Duration.ofMillis(leaseMillis))
                     .label("client" + i)
                     .build());
         }
@@ -57,12 +80,68 @@ final class RecipeWorld implements AutoCloseable {
                     }
                     requests++;
                     delay(random.nextInt(4));
-                    failIf(cutOff[client] || random.nextDouble() < lossRate);
+                    failIf(diesNow(client) || cutOff[client] || random.nextDouble() < lossRate);
+                    if (method.getName().equals("acquire")) {
+                        beforeAcquire.accept(((Claim) arguments[0]).name());
+                    }
                     Object response = method.invoke(store, arguments);
+                    failIf(diesNow(client));
                     delay(random.nextDouble() < pauseRate ? 2 * LEASE_MILLIS : random.nextInt(4));
                     failIf(random.nextDouble() < lossRate);
                     return response;
                 });
+    }
+
+    private boolean diesNow(int client) {
+        if (stepsLeft[client] >= 0 && stepsLeft[client]-- == 0) {
+            crashed[client] = true;
+        }
+        return crashed[client];
+    }
+
+    /** Lets the client die just before or just after one of its next requests reaches the store. */
+    void crashWithin(int client, int requests) {
+        stepsLeft[client] = random.nextInt(2 * requests);
+    }
+
+    /** Starts losing requests and responses, and pausing callers. */
+    void startFaults() {
+        lossRate = 0.05;
+        pauseRate = random.nextBoolean() ? 0.01 : 0;
+    }
+
+    /** Those that have crashed stay dead. */
+    void endFaults() {
+        lossRate = 0;
+        pauseRate = 0;
+        Arrays.fill(stepsLeft, -1);
+    }
+
+    /** Stops the calling actor and its client's renewals until its leases have expired. */
+    void freeze(int client) throws InterruptedException {
+        cutOff[client] = true;
+        actors.sleep(2 * LEASE_MILLIS);
+        cutOff[client] = false;
+    }
+
+    /** Runs a call that faults or its own body may end. Returns whether it returned normally. */
+    boolean attempt(Actors.Task call) throws Exception {
+        try {
+            call.run();
+            return true;
+        } catch (LockException | BodyFailure e) {
+            return false;
+        }
+    }
+
+    /** Runs the task as an actor, and then until all actors have finished. */
+    void run(Actors.Task task) {
+        actors.spawn(task);
+        finish();
+    }
+
+    void finish() {
+        assertThat(actors.finishWithin(600_000)).as("every call ends").isTrue();
     }
 
     private void delay(long millis) {
