@@ -171,11 +171,39 @@ final class Reservations {
             leave(held, digest, deadline).ifPresent(failure -> LOG.log(Level.DEBUG, "a claim stays in use", failure));
             throw e;
         }
+        if (live && isOver(next)) {
+            end(held, digest, names);
+            return Reservation.Result.DONE;
+        }
         Optional<LockException> failure = leave(held, digest, next);
         if (failure.isPresent()) {
             throw failure.get();
         }
         return live ? Reservation.Result.DONE : Reservation.Result.ENDED;
+    }
+
+    /**
+     * Releases the names, and throws unless one is known to be gone. Otherwise the next call would find the reservation
+     * whole, and be done too. A release that failed is retried in the background.
+     */
+    private void end(List<Lease> held, String digest, List<String> names) {
+        boolean confirmed = false;
+        for (int i = held.size() - 1; i >= 0; i--) {
+            try {
+                confirmed |= held.get(i).release();
+            } catch (LockStoreException e) {
+                LOG.log(Level.DEBUG, "a release is retried in the background", e);
+            }
+        }
+        if (!confirmed) {
+            Boolean unused = Patience.ofCleanup(context).retryingUninterruptibly(() -> {
+                if (deadline(read(digest, names)).isPresent()) {
+                    throw LockStoreException.transientFailure(
+                            context.store(), "the end of a reservation was not confirmed", "retry", true, null);
+                }
+                return true;
+            });
+        }
     }
 
     /** Each name's claim, if it belongs to this reservation. */
