@@ -127,8 +127,9 @@ class OnceProperties extends VirtualTimeProperty {
     private void life(long seed, Receiver receiver) {
         try (RecipeWorld world = new RecipeWorld(seed)) {
             long length = 1000 + world.random.nextLong(2 * LEASE_MILLIS);
-            world.actors.spawn(() -> assertThat(receiver.deliver(world.anyClient(), lease -> world.actors.sleep(length)))
-                    .isEqualTo(Outcome.RAN));
+            world.actors.spawn(
+                    () -> assertThat(receiver.deliver(world.anyClient(), lease -> world.actors.sleep(length)))
+                            .isEqualTo(Outcome.RAN));
             world.run(() -> {
                 world.actors.sleep(50 + world.random.nextLong(length - 800));
                 assertThat(receiver.deliver(world.anyClient(), lease -> {}))

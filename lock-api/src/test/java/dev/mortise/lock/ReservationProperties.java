@@ -54,7 +54,7 @@ class ReservationProperties extends VirtualTimeProperty {
         race(seed, Flaw.NONE, false);
     }
 
-    @Property(tries = 60, seed = "1")
+    @Property(tries = 200, seed = "1")
     void withLostMessagesAtMostOneCallIsDone(@ForAll("seeds") long seed) {
         race(seed, Flaw.NONE, true);
     }
@@ -227,7 +227,7 @@ class ReservationProperties extends VirtualTimeProperty {
     private void race(long seed, Flaw flaw, boolean losses) {
         try (RecipeWorld world = new RecipeWorld(seed)) {
             Order order = new Order(world, flaw, 60_000);
-            world.lossRate = losses ? 0.1 : 0;
+            world.lossRate = losses ? 0.3 : 0;
             List<Result> results = new ArrayList<>();
             int callers = 2 + world.random.nextInt(4);
             for (int i = 0; i < callers; i++) {
@@ -351,7 +351,9 @@ class ReservationProperties extends VirtualTimeProperty {
                             .isFalse();
                     world.actors.sleep(world.random.nextInt(400));
                 }
-                assertThat(order.reserve(TIME)).as("free once the body has ended").isPresent();
+                assertThat(order.reserve(TIME))
+                        .as("free once the body has ended")
+                        .isPresent();
             });
         }
     }
@@ -364,7 +366,8 @@ class ReservationProperties extends VirtualTimeProperty {
             world.crashWithin(0, 6 + 4 * order.names.size());
             for (int i = 0; i < 5; i++) {
                 int client = i % CLIENTS;
-                world.actors.spawn(() -> world.attempt(() -> order.reported(order.extend(client, time) == Result.ENDED)));
+                world.actors.spawn(
+                        () -> world.attempt(() -> order.reported(order.extend(client, time) == Result.ENDED)));
             }
             world.finish();
             world.endFaults();
@@ -404,15 +407,14 @@ class ReservationProperties extends VirtualTimeProperty {
     }
 
     private void useEnded(Order order, int client) throws InterruptedException {
-        Result result =
-                switch (order.world.random.nextInt(3)) {
-                    case 0 -> order.in(client).cancel();
-                    case 1 -> order.extend(client, TIME);
-                    default ->
-                        order.complete(client, held -> {
-                            throw new AssertionError("the body of an ended reservation ran");
-                        });
-                };
+        Result result = switch (order.world.random.nextInt(3)) {
+            case 0 -> order.in(client).cancel();
+            case 1 -> order.extend(client, TIME);
+            default ->
+                order.complete(client, held -> {
+                    throw new AssertionError("the body of an ended reservation ran");
+                });
+        };
         assertThat(result).isNotEqualTo(Result.DONE);
         assertThat(order.in(client).remaining()).isEmpty();
         if (order.flaw == Flaw.CANCELS_BY_NAME) {

@@ -1,0 +1,69 @@
+package dev.mortise.lock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.time.Duration;
+import java.time.Instant;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Pauses and intervals of jobs. */
+class JobTest {
+    private final VirtualTime time = new VirtualTime();
+    private final InMemoryBackend store = new InMemoryBackend(time);
+    private final LockClient client = LockClient.builder(store).time(time).build();
+    private final LockClient other = LockClient.builder(store).time(time).build();
+
+    @AfterEach
+    void close() {
+        client.close();
+        other.close();
+    }
+
+    private Outcome runNow() throws InterruptedException {
+        return other.job("job").untilDone(time.wallClock(), Duration.ZERO, lease -> {});
+    }
+
+    @Test
+    void aPauseOfDaysSkipsUntilItEnds() throws Exception {
+        client.lock("job").skipFor(Duration.ofDays(3));
+        for (int day = 0; day < 3; day++) {
+            assertThat(runNow()).isEqualTo(Outcome.ALREADY_DONE);
+            assertThat(other.lock("job").tryRunOnce(time.wallClock(), lease -> {}))
+                    .isFalse();
+            assertThat(other.job("job").atMostEvery(Duration.ofHours(1), Duration.ZERO, lease -> {}))
+                    .isEqualTo(Outcome.ALREADY_DONE);
+            time.advance(Duration.ofHours(25));
+        }
+        assertThat(runNow()).isEqualTo(Outcome.RAN);
+    }
+
+    @Test
+    void aResetEndsThePauseAndRestoresTheCheckForAWrongClock() throws Exception {
+        client.lock("job").skipFor(Duration.ofDays(3));
+        client.lock("job").resetMark();
+        assertThat(runNow()).isEqualTo(Outcome.RAN);
+        Instant wrong = time.wallClock().plus(Duration.ofDays(2));
+        assertThat(client.job("job").atMostOnce(wrong, Duration.ZERO, lease -> {}))
+                .isEqualTo(Outcome.RAN);
+        assertThatThrownBy(this::runNow)
+                .isInstanceOf(IllegalStateException.class)
+                .hasMessageContaining("too far ahead");
+    }
+
+    @Test
+    void aCallerWithAnIntervalThatMeetsARunIsBusyAtOnce() throws Exception {
+        Duration interval = Duration.ofSeconds(1);
+        assertThat(client.job("job").atMostEvery(interval, Duration.ZERO, lease -> {
+                    time.advance(interval.multipliedBy(2));
+                    long start = time.nanoTime();
+                    assertThat(other.job("job").atMostEvery(interval, Duration.ZERO, second -> {}))
+                            .isEqualTo(Outcome.BUSY);
+                    assertThat(other.job("job").untilDoneEvery(interval, Duration.ZERO, second -> {}))
+                            .isEqualTo(Outcome.BUSY);
+                    assertThat(time.nanoTime()).isEqualTo(start);
+                }))
+                .isEqualTo(Outcome.RAN);
+    }
+}
