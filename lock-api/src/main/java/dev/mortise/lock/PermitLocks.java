@@ -45,6 +45,8 @@ record PermitLocks(Engine engine, String name, int count, LeaseOptions options) 
     /**
      * Scans until it has the wanted number, and never waits for one permit, because another may become free first. Only
      * the caller in the gate keeps some permits while it waits for more, so callers cannot deadlock.
+     *
+     * @throws LeaseLostException if the gate was lost, because another caller may then be collecting too
      */
     Optional<Leases> collect(int wanted, Patience patience, Gate.Passage passage) throws InterruptedException {
         List<Lease> held = new ArrayList<>();
@@ -53,6 +55,7 @@ record PermitLocks(Engine engine, String name, int count, LeaseOptions options) 
                 if (patience.isOver()) {
                     return Optional.empty();
                 }
+                passage.gate().ensureHeld();
                 passage.announce(patience);
                 patience.pause();
             }

@@ -120,8 +120,17 @@ public final class Permits {
         return leases.isPresent() ? Optional.of(leases.get().iterator().next()) : tryAcquire();
     }
 
+    /** Starts again if the gate was lost during the wait. */
     private Optional<Leases> collect(int wanted, Patience patience) throws InterruptedException {
-        return gate.pass(patience, passage -> locks.collect(wanted, patience, passage));
+        while (true) {
+            try {
+                return gate.pass(patience, passage -> locks.collect(wanted, patience, passage));
+            } catch (LeaseLostException e) {
+                if (patience.isOver()) {
+                    return Optional.empty();
+                }
+            }
+        }
     }
 
     @Override
