@@ -58,8 +58,18 @@ class PermitProperties extends VirtualTimeProperty {
         rush(seed, (client, count) -> client.permits("p", count).tryAcquire());
     }
 
+    @Property(tries = 30, seed = "1")
+    void aCallerThatLostItsTurnCausesNoDeadlock(@ForAll("seeds") long seed) {
+        partition(
+                seed,
+                (client, count, wanted) -> client.permits("p", count)
+                        .tryAcquire(wanted, Duration.ofDays(1))
+                        .orElseThrow());
+    }
+
     @Test
     void wrongVariantsAreFound() {
+        assertFound("no deadlock", seed -> partition(seed, PermitProperties::oneByOne));
         assertFound("nobody starves", seed -> crowd(seed, PermitProperties::pollDirectly));
         assertFound("no deadlock", seed -> several(seed, PermitProperties::oneByOne));
         assertFound(
@@ -176,6 +186,11 @@ class PermitProperties extends VirtualTimeProperty {
             if (seed % 4 != 0) {
                 world.startFaults();
                 world.crashWithin(0, 30);
+                // A caller that is cut off while it waits loses its place in the gate.
+                world.actors.spawn(() -> {
+                    world.actors.sleep(world.random.nextInt(1500));
+                    world.freeze(1);
+                });
             }
             List<Lease> leases = new ArrayList<>();
             List<Actors.Actor> callers = new ArrayList<>();
@@ -207,6 +222,31 @@ class PermitProperties extends VirtualTimeProperty {
                         .as("no deadlock")
                         .isTrue();
             }
+        }
+    }
+
+    /** Two callers want all permits. The first is cut off while it waits, and is back when they become free. */
+    private void partition(long seed, Collector collector) {
+        try (RecipeWorld world = new RecipeWorld(seed)) {
+            int count = 2 + world.random.nextInt(3);
+            world.actors.spawn(() -> {
+                Leases all = collector.acquire(world.clients.get(0), count, count);
+                world.actors.sleep(500);
+                world.freeze(1);
+                for (Lease lease : all) {
+                    world.actors.sleep(world.random.nextInt(1000));
+                    lease.close();
+                    acquired++;
+                }
+            });
+            for (LockClient client : world.clients.subList(1, 3)) {
+                world.actors.advance(200);
+                world.actors.spawn(() -> {
+                    collector.acquire(client, count, count).close();
+                    acquired++;
+                });
+            }
+            assertThat(world.actors.finishWithin(60_000)).as("no deadlock").isTrue();
         }
     }
 
