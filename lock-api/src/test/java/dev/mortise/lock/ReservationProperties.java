@@ -361,7 +361,7 @@ class ReservationProperties extends VirtualTimeProperty {
     private void extensions(long seed, Flaw flaw) {
         try (RecipeWorld world = new RecipeWorld(seed)) {
             Order order = new Order(world, flaw, 60_000);
-            long time = 30_000 + world.random.nextInt(90_000);
+            long time = 30_000L + world.random.nextInt(90_000);
             world.startFaults();
             world.crashWithin(0, 6 + 4 * order.names.size());
             for (int i = 0; i < 5; i++) {

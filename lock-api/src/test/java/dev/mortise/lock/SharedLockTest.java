@@ -49,9 +49,9 @@ class SharedLockTest {
 
     @Test
     void aDowngradeAdmitsReadersButNoWriter() throws Exception {
-        lock.writeLock().lock();
+        assertThat(lock.writeLock().tryLock()).isTrue();
         long token = lock.writeLock().lease().token();
-        lock.readLock().lock();
+        assertThat(lock.readLock().tryLock()).isTrue();
         assertThat(otherCanRead()).isFalse();
         lock.writeLock().unlock();
         assertThat(lock.readLock().lease().isHeld()).isTrue();
