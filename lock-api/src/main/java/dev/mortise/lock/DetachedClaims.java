@@ -25,8 +25,8 @@ final class DetachedClaims {
     Duration requireTime(Duration time) {
         Duration longest = context.guarantees().longestLease();
         if (time.isNegative() || time.isZero() || time.compareTo(longest) > 0) {
-            throw new IllegalArgumentException(
-                    "the time must be positive and, in " + context.store() + ", at most " + longest + ": " + time);
+            throw new IllegalArgumentException("the time of a reservation or of once() must be positive and, in "
+                    + context.store() + ", at most " + longest + ": " + time);
         }
         return time;
     }

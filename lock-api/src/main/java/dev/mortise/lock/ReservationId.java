@@ -8,6 +8,7 @@ import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.zip.CRC32;
 
 /**
@@ -46,7 +47,7 @@ record ReservationId(String text, List<String> names) {
 
     /** The message never quotes the text, which lets anyone use the reservation. */
     static ReservationId parse(String given) {
-        String text = given.strip();
+        String text = Objects.requireNonNull(given, "reservation id").strip();
         if (text.startsWith(VERSION) && text.length() <= LONGEST) {
             try {
                 ByteBuffer bytes = ByteBuffer.wrap(Base64.getUrlDecoder().decode(text.substring(VERSION.length())));
