@@ -100,7 +100,7 @@ class HandoverTest extends InterceptedFixture {
             assertThat(backend.renew(List.of(heir)).live()).hasSize(1);
         }
 
-        server.ctl("lease", "list").lines().skip(1).forEach(lease -> server.ctl("lease", "revoke", lease.strip()));
+        server.revokeLeases();
 
         assertThat(tryAcquire(clients.backend(Via.URI, server.port()), "a", LONG)
                         .isPresent())
