@@ -77,12 +77,13 @@ public final class Election implements AutoCloseable {
 
     /**
      * The current leader, whichever candidate it is. {@link Holder#label()} is its client's {@linkplain
-     * LockClient.Builder#label label}, which can be its address. It can be out of date when it arrives.
+     * LockClient.Builder#label label}, which can be its address. It can be out of date when it arrives. A lock that
+     * was {@linkplain LockClient#revoke revoked} has no leader.
      *
      * @throws LockStoreException if the store did not respond
      */
     public Optional<Holder> leader() {
-        return inspection.holder(name);
+        return inspection.holder(name).filter(holder -> holder.state() == Holder.State.HELD);
     }
 
     /** Interrupts the body if this candidate leads, and does not wait for it. The candidate stays in the election. */

@@ -313,6 +313,9 @@ final class HoldTable {
                     : context.tokens()
                             .leaseToken(
                                     Math.min(holder.token(), context.tokens().largestStoreToken()), 0);
+            if (holder.state() == Holder.State.QUARANTINED) {
+                return Holder.quarantined(holder.owner(), token, holder.rest());
+            }
             return holder.lease()
                     .map(lease -> Holder.of(holder.owner(), token, holder.rest(), lease))
                     .orElseGet(() -> Holder.of(holder.owner(), token, holder.rest()));

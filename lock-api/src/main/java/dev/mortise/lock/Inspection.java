@@ -27,6 +27,13 @@ final class Inspection {
         return backend.holder(name).map(holder -> engine.withLeaseToken(name, holder));
     }
 
+    Optional<Holder> status(String name) {
+        return holder(name)
+                .or(() -> context.guarantees().quarantines()
+                        ? backend.quarantined(name).map(former -> engine.withLeaseToken(name, former))
+                        : Optional.empty());
+    }
+
     /** As {@link #holder}, but with the store's own token, which an adopt needs. */
     Optional<Holder> claim(String name) {
         context.requireOpen();

@@ -192,12 +192,21 @@ public final class LockClient implements AutoCloseable {
 
     /**
      * Returns the lock's holder, for operators and logs. Do not base decisions on it, because it can be out of date
-     * when it arrives.
+     * when it arrives. After {@link #revoke} it is a claim whose {@linkplain Holder#state() state} is {@code BROKEN}.
      *
      * @throws LockStoreException if the store did not respond
      */
     public Optional<Holder> holder(String name) {
         return recipes.inspection().holder(Claim.requireName(name));
+    }
+
+    /**
+     * As {@link #holder}, but also returns the former holder of a lock in quarantine. Empty means that the lock is free.
+     *
+     * @throws LockStoreException if the store did not respond
+     */
+    public Optional<Holder> status(String name) {
+        return recipes.inspection().status(Claim.requireName(name));
     }
 
     /**
@@ -214,9 +223,11 @@ public final class LockClient implements AutoCloseable {
 
     /**
      * Takes a lock from a holder that is stuck, without ever admitting a second holder. The holder loses its lease at
-     * its next renewal, and the lock stays closed for one more full lease, whether or not this client stays open. No
-     * process relies on a ticket with a deadline, an idle {@link Reservation} or the record of {@link Once}, so their
-     * locks are freed at once.
+     * its next renewal, and the lock stays {@linkplain Holder.State#BROKEN broken} for one more full lease, whether or
+     * not this client stays open. Revoking a broken lock changes nothing. A hold that is limited to one lease and was
+     * acquired without waiting is never renewed, so its lock stays broken only for its remaining time. No process relies
+     * on a ticket with a deadline, an idle {@link Reservation} or the record of {@link Once}, so their locks are freed
+     * at once.
      *
      * @param owner the {@link Holder#owner()} to remove; a later holder is left alone
      * @return the time within which the lock is free, or empty if that owner does not hold it. A {@linkplain

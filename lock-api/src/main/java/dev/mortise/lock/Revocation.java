@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -12,7 +13,7 @@ import java.util.Optional;
 
 /**
  * Takes a lock from its holder without creating a second one. Deleting the claim would admit the next holder while
- * the first still counts on its lease. So the claim is adopted for the holder's full lease, and left to expire.
+ * the first still counts on its lease. So the claim is adopted for as long as its holder may rely on it, and left to expire.
  */
 final class Revocation {
     private final EngineContext context;
@@ -31,6 +32,9 @@ final class Revocation {
         if (holder == null) {
             return Optional.empty();
         }
+        if (holder.state() == Holder.State.BROKEN) {
+            return Optional.of(context.guarantees().freedWithin(holder.rest()));
+        }
         if (!context.guarantees().outlivesClient() || holder.lease().isEmpty()) {
             throw new IllegalStateException(context.store() + " cannot take '" + Claim.printable(name)
                     + "' from its holder without the risk of two holders; stop the process "
@@ -38,15 +42,29 @@ final class Revocation {
         }
         Duration lease = context.fitLease(holder.lease().orElseThrow());
         Grant held = Claim.of(name, owner, lease).granted(lease, holder.token(), context.now());
-        // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
-        return backend.adopt(held, Claim.of(name, context.newOwner(), lease)).map(heir -> {
-            if (Owners.isDetached(owner)) {
+        if (Owners.isDetached(owner)) {
+            return backend.adopt(held, Claim.of(name, brokenOwner(), lease)).map(heir -> {
                 boolean unused = backend.release(heir.claim());
                 return Duration.ZERO;
-            }
-            // A store may start the heir's lease before the holder's last renewal.
-            Renewal unused = backend.renew(List.of(heir));
-            return context.guarantees().freedWithin(lease);
-        });
+            });
+        }
+        // A store may round the remaining time down to its unit.
+        Duration rest = context.fitLease(holder.rest().plus(context.guarantees().granularity()));
+        Duration closed = Owners.has(owner, Owners.Flag.NEVER_RENEWED) && rest.compareTo(lease) < 0 ? rest : lease;
+        // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
+        Claim broken = context.limited(Claim.of(name, brokenOwner(), closed), Nanos.of(closed));
+        return Patience.ofCleanup(context)
+                .retryingUninterruptibly(() -> backend.adopt(held, broken).map(heir -> {
+                    // A store may start the heir's lease before the holder's last renewal.
+                    Renewal unused = backend.renew(List.of(heir));
+                    return context.guarantees().freedWithin(closed);
+                }));
+    }
+
+    /** The label is changed too, because clients that do not know the flag would take it for a leader's address. */
+    private String brokenOwner() {
+        String owner = "broken-by-" + context.newOwner();
+        int tilde = owner.indexOf('~');
+        return Owners.flagged(owner.substring(0, Math.min(tilde, 96)) + owner.substring(tilde), Owners.Flag.BROKEN);
     }
 }

@@ -18,6 +18,7 @@ import java.util.regex.Pattern;
  * <p>An ordinary id is {@code LABEL~} and 128 random bits in base64url, so its last character is A, Q, g or w. Another
  * last character names a state. A separator and 48 bits of epoch milliseconds in base64url follow. The separator is a
  * dot <b>only if no process relies on the claim</b>, because every version's {@code revoke} frees such a claim at once.
+ * An id with a {@link Flag} has no separator and no deadline.
  */
 public final class Owners {
     /** The length of a reservation's {@link #digest}, which replaces the start of the random part. */
@@ -56,7 +57,33 @@ public final class Owners {
         }
     }
 
+    /** What a claim without a deadline stands for. */
+    public enum Flag {
+        /** Its holder relies on it for at most one lease from the sending of the acquire. */
+        NEVER_RENEWED('N'),
+        /** It has replaced a holder that may still be working, and keeps the lock closed until it expires. */
+        BROKEN('B');
+
+        private final char code;
+
+        Flag(char code) {
+            this.code = code;
+        }
+    }
+
     private Owners() {}
+
+    /** Writes the flag into an ordinary owner id. */
+    public static String flagged(String owner, Flag flag) {
+        return owner.substring(0, owner.length() - 1) + flag.code;
+    }
+
+    public static boolean has(String owner, Flag flag) {
+        int tilde = owner.indexOf('~');
+        return tilde > 0
+                && owner.length() == tilde + 1 + RANDOM_LENGTH
+                && owner.charAt(owner.length() - 1) == flag.code;
+    }
 
     /** Writes the tag into an ordinary owner id. The digest may be empty. */
     public static String tagged(String owner, Tag tag) {

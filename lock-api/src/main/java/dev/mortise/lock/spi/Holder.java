@@ -1,5 +1,6 @@
 package dev.mortise.lock.spi;
 
+import dev.mortise.lock.internal.Owners;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -12,7 +13,24 @@ public final class Holder {
     private final Duration rest;
     private final @Nullable Duration lease;
 
-    private Holder(String owner, long token, Duration rest, @Nullable Duration lease) {
+    private final boolean quarantined;
+
+    /** What keeps a lock from being free. More constants may be added. */
+    public enum State {
+        /** A process holds a lease, or has detached it as a ticket. */
+        HELD,
+        /** A {@link dev.mortise.lock.Reservation} has the lock. */
+        RESERVED,
+        /** The claim records that the work of a {@link dev.mortise.lock.Once} is done. */
+        DONE,
+        /** The lock was revoked, and stays closed while its former holder may still work. Nobody holds it. */
+        BROKEN,
+        /** The holder's claim vanished without a release, and the store keeps the lock closed in case it still works. */
+        QUARANTINED
+    }
+
+    private Holder(String owner, long token, Duration rest, @Nullable Duration lease, boolean quarantined) {
+        this.quarantined = quarantined;
         this.lease = lease;
         this.owner = Objects.requireNonNull(owner, "owner");
         this.token = token;
@@ -25,16 +43,38 @@ public final class Holder {
      * @param rest the remaining time of its lease, by the store's clock
      */
     public static Holder of(String owner, long token, Duration rest) {
-        return new Holder(owner, token, rest, null);
+        return new Holder(owner, token, rest, null, false);
     }
 
     /**
      * Creates a holder whose full lease length is known, which {@link dev.mortise.lock.LockClient#revoke} needs.
      *
+     * @param rest the remaining time of its lease. If the acquire may still move the claim to a later expiry than one
+     *     lease after its first request, report the full lease until it has
      * @param lease at least the time for which the holder may rely on the lock after any renewal
      */
     public static Holder of(String owner, long token, Duration rest, Duration lease) {
-        return new Holder(owner, token, rest, Objects.requireNonNull(lease, "lease"));
+        return new Holder(owner, token, rest, Objects.requireNonNull(lease, "lease"), false);
+    }
+
+    /** Creates the former holder of a lock that stays in quarantine for {@code rest}. */
+    public static Holder quarantined(String owner, long token, Duration rest) {
+        return new Holder(owner, token, rest, null, true);
+    }
+
+    /** What the claim stands for. */
+    public State state() {
+        if (quarantined) {
+            return State.QUARANTINED;
+        }
+        if (Owners.has(owner, Owners.Flag.BROKEN)) {
+            return State.BROKEN;
+        }
+        return Owners.tag(owner)
+                .map(tag -> tag.isReservation()
+                        ? State.RESERVED
+                        : tag.state() == Owners.State.DONE ? State.DONE : State.HELD)
+                .orElse(State.HELD);
     }
 
     /** The holding client's label: the owner id up to its tilde. */

@@ -207,6 +207,17 @@ public interface LockBackend extends AutoCloseable {
     }
 
     /**
+     * Returns the {@linkplain Holder#quarantined former holder} if the name is in {@linkplain Guarantees#quarantines()
+     * quarantine}, so that an operator is not told that it is free. The client calls this only after {@link #holder}
+     * has returned empty, and only if the backend declares a quarantine.
+     *
+     * @throws LockStoreException if the store did not respond
+     */
+    default Optional<Holder> quarantined(String name) {
+        return Optional.empty();
+    }
+
+    /**
      * Closes the connections and stops the threads. Calls that are still waiting throw. Idempotent. It does not release
      * claims: the client has released those that it knows of, and the others expire. A later call throws
      * {@link LockStoreException} and has no effect.
