@@ -27,6 +27,8 @@ final class DerivedLease implements Lease.Control {
 
     private Optional<Loss> finalLoss = Optional.empty();
 
+    private volatile Consumer<LockEvent.Kind> onEnd = kind -> {};
+
     private DerivedLease(String name, long token, List<Lease> parts, BooleanSupplier release) {
         this.name = name;
         this.token = token;
@@ -45,6 +47,11 @@ final class DerivedLease implements Lease.Control {
 
     List<Lease> parts() {
         return parts;
+    }
+
+    /** Has the release report RELEASED or LOST. */
+    void onEnd(Consumer<LockEvent.Kind> callback) {
+        onEnd = callback;
     }
 
     @Override
@@ -134,6 +141,7 @@ final class DerivedLease implements Lease.Control {
                 ended = true;
                 finalLoss = loss;
             }
+            onEnd.accept(loss.isPresent() ? LockEvent.Kind.LOST : LockEvent.Kind.RELEASED);
             unsubscribeIfReleased();
         }
     }

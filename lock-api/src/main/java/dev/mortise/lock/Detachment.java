@@ -106,15 +106,7 @@ final class Detachment {
         try {
             holds.requireHeld(hold);
             holds.end(hold, Hold.State.DETACHED);
-            long now = context.now();
-            context.events()
-                    .publish(
-                            LockEvent.Kind.RELEASED,
-                            hold.claim(),
-                            hold.token(),
-                            now - hold.acquiredAt(),
-                            hold.end() - now,
-                            null);
+            holds.publishEnd(LockEvent.Kind.RELEASED, hold, hold.end() - context.now());
             onFreed.accept(hold.claim().name());
             return hold.grant();
         } finally {

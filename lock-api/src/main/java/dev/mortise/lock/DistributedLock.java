@@ -203,8 +203,7 @@ public final class DistributedLock {
      * @return false if the body was not run
      */
     public <E extends Exception> boolean tryRunOnce(Instant slot, LockBody<E> body) throws E, InterruptedException {
-        Objects.requireNonNull(body, "body");
-        return engine.runIfPresent(tryAcquireOnce(slot), body);
+        return recipes.job(name, options()).atMostOnce(slot, Duration.ZERO, body) == Outcome.RAN;
     }
 
     /**
@@ -214,20 +213,19 @@ public final class DistributedLock {
      */
     public <E extends Exception> boolean tryRunAtMostEvery(Duration interval, LockBody<E> body)
             throws E, InterruptedException {
-        Objects.requireNonNull(body, "body");
-        return engine.runIfPresent(tryAcquireAtMostEvery(interval), body);
+        return recipes.job(name, options()).atMostEvery(interval, Duration.ZERO, body) == Outcome.RAN;
     }
 
     /** As {@link #tryRunOnce}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
         Job job = recipes.job(name, options());
-        return job.admit(job.due(slot), 0, true).lease();
+        return job.start(job.due(slot));
     }
 
     /** As {@link #tryRunAtMostEvery}, but returns the lease, or empty if the job is to be skipped. */
     public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
         Job job = recipes.job(name, options());
-        return job.admit(job.due(interval), 0, true).lease();
+        return job.start(job.due(interval));
     }
 
     /** The last slot that was marked, or the end of the last interval; empty if this name's {@link Job} has never run. */
@@ -276,6 +274,7 @@ public final class DistributedLock {
     Election electWith(Function<Lease, Term> startTerm) {
         engine.context().requireOpen();
         Election election = new Election(engine, recipes.inspection(), name, options(), startTerm);
+        engine.context().events().leaders(name, 0);
         election.campaign();
         return election;
     }

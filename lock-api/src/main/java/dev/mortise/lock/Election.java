@@ -32,14 +32,14 @@ import org.jspecify.annotations.Nullable;
  * thrown. The candidate then pauses for one to two seconds, and campaigns again. It retries every store failure.
  */
 public final class Election implements AutoCloseable {
-    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.election");
 
     /** With jitter, at least a second: long enough for a candidate that polls the store to get the lock first. */
     private static final long FIRST_DELAY = TimeUnit.SECONDS.toNanos(2);
 
     private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(16);
 
-    private record Leadership(Lease lease, Term term) {}
+    private record Leadership(Lease lease, Term term, long start) {}
 
     private final Engine engine;
     private final EngineContext context;
@@ -89,11 +89,32 @@ public final class Election implements AutoCloseable {
     /** Interrupts the body if this candidate leads, and does not wait for it. The candidate stays in the election. */
     public void resign() {
         synchronized (monitor) {
-            if (current != null) {
+            if (current != null && !steppingDown) {
+                Leadership ending = current;
                 steppingDown = true;
-                current.term().interrupt();
+                context.events().leaders(name, -1);
+                ending.term().interrupt();
+                schedule(Duration.ofNanos(context.callTimeout()), () -> warnIfRunning(ending));
             }
         }
+    }
+
+    private void warnIfRunning(Leadership ending) {
+        if (!ending.term().ended().isDone()) {
+            LOG.log(
+                    Level.WARNING,
+                    describe(ending) + " has not ended " + Nanos.seconds(context.callTimeout())
+                            + " after it was told to, so "
+                            + (ending.lease().isHeld()
+                                    ? "it keeps the lock and no candidate leads"
+                                    : "it may overlap with the next leader, and this candidate does not campaign")
+                            + "; make the body return when it is interrupted",
+                    ending.term().stackTrace());
+        }
+    }
+
+    private String describe(Leadership leadership) {
+        return "this candidate's term with token " + leadership.lease().token() + " in " + this;
     }
 
     /**
@@ -168,13 +189,14 @@ public final class Election implements AutoCloseable {
     }
 
     private void lead(Lease lease) {
-        Term term = null;
+        Leadership started = null;
         Throwable failure = null;
         synchronized (monitor) {
             if (!closed.isDone()) {
                 try {
-                    term = startTerm.apply(lease);
-                    current = new Leadership(lease, term);
+                    started = new Leadership(lease, startTerm.apply(lease), context.now());
+                    current = started;
+                    context.events().leaders(name, 1);
                     steppingDown = false;
                     backoff.reset();
                 } catch (RuntimeException | OutOfMemoryError e) {
@@ -182,14 +204,21 @@ public final class Election implements AutoCloseable {
                 }
             }
         }
-        if (term == null) {
+        if (started == null) {
             lease.close();
             campaignLater(failure);
             return;
         }
+        Leadership leadership = started;
+        LOG.log(Level.INFO, describe(leadership) + " has started");
         lease.onLoss(loss -> stepDown(lease));
         watch(lease, lease.remaining().dividedBy(5));
-        CompletableFuture<?> unused = term.ended().thenRun(() -> campaignLater(null));
+        CompletableFuture<?> unused = leadership.term().ended().thenRun(() -> {
+            LOG.log(
+                    Level.INFO,
+                    describe(leadership) + " has ended after " + Nanos.seconds(context.now() - leadership.start()));
+            campaignLater(null);
+        });
     }
 
     /** Stops the body while the lease is still valid, so that it can finish before another leader starts. */
@@ -212,6 +241,9 @@ public final class Election implements AutoCloseable {
 
     private void campaignLater(@Nullable Throwable failure) {
         synchronized (monitor) {
+            if (current != null && !steppingDown) {
+                context.events().leaders(name, -1);
+            }
             current = null;
             if (closed.isDone() || !context.isOpen()) {
                 return;

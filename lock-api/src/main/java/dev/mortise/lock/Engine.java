@@ -86,6 +86,11 @@ final class Engine {
         }
     }
 
+    /** See {@link HoldTable#report}. */
+    void report(Lease lease, long took) {
+        holds.report(holdOf(lease), took);
+    }
+
     Holder withLeaseToken(String name, Holder holder) {
         return holds.withLeaseToken(name, holder);
     }
@@ -125,14 +130,7 @@ final class Engine {
                 Waiter next = waiters.next(hold.claim().name());
                 long now = context.now();
                 if (next != null && next.mayTakeTurnAfter(hold, now)) {
-                    context.events()
-                            .publish(
-                                    LockEvent.Kind.RELEASED,
-                                    hold.claim(),
-                                    hold.token(),
-                                    now - hold.acquiredAt(),
-                                    0,
-                                    null);
+                    holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
                     waiters.grant(next, next.turnAfter(hold, now));
                     done.complete(true);
                 } else if (next == null) {
@@ -182,13 +180,9 @@ final class Engine {
             }
             if (Boolean.FALSE.equals(live)) {
                 // The store had already ended the claim, so the lease was lost without notice.
-                Loss loss = new Loss(hold.claim().name(), hold.token(), Loss.Reason.REVOKED, context.store());
-                hold.lossSignal().fire(loss, context.workers().waiting());
-                context.events()
-                        .publish(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+                holds.notifyLoss(hold, Loss.Reason.REVOKED);
             } else {
-                context.events()
-                        .publish(LockEvent.Kind.RELEASED, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+                holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
             }
             waiters.wake(hold.claim().name());
             done.complete(live);

@@ -3,9 +3,13 @@ package dev.mortise.lock;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayDeque;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Executor;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Delivers events to the listeners in order, one at a time, on a thread that no lock depends on. */
@@ -15,7 +19,10 @@ final class Events {
     private final String store;
     private final List<LockListener> listeners;
     private final Executor executor;
-    private final ArrayDeque<LockEvent> queue = new ArrayDeque<>(); // Its monitor also guards the next two fields.
+    private final Map<String, Integer> leaders = new HashMap<>();
+    /** Its monitor also guards the next two fields. */
+    private final ArrayDeque<Consumer<LockListener>> queue = new ArrayDeque<>();
+
     private boolean running;
     private long dropped;
 
@@ -26,18 +33,14 @@ final class Events {
     }
 
     void publish(LockEvent.Kind kind, Claim claim, long token, long took, long remaining, @Nullable Throwable cause) {
-        if (!listeners.isEmpty()) {
-            add(kind, claim.name(), claim.owner(), token, took, remaining, cause);
-        }
+        publish(kind, claim.name(), claim.owner(), token, took, remaining, cause);
     }
 
     void waited(String name, String owner, long took, @Nullable Throwable cause) {
-        if (!listeners.isEmpty()) {
-            add(LockEvent.Kind.WAITED, name, owner, 0, took, 0, cause);
-        }
+        publish(LockEvent.Kind.WAITED, name, owner, 0, took, 0, cause);
     }
 
-    private void add(
+    void publish(
             LockEvent.Kind kind,
             String name,
             String owner,
@@ -45,15 +48,31 @@ final class Events {
             long took,
             long remaining,
             @Nullable Throwable cause) {
-        LockEvent event = new LockEvent(
-                kind,
-                store,
-                name,
-                owner,
-                token,
-                Duration.ofNanos(took),
-                Duration.ofNanos(Math.max(0, remaining)),
-                cause);
+        if (!listeners.isEmpty()) {
+            Duration rest = Duration.ofNanos(Math.max(0, remaining));
+            LockEvent event = new LockEvent(kind, store, name, owner, token, Duration.ofNanos(took), rest, cause);
+            add(listener -> listener.onEvent(event));
+        }
+    }
+
+    void job(String name, JobEvent.Kind kind, Instant time) {
+        JobEvent event = new JobEvent(kind, name, time);
+        add(listener -> listener.onJob(event));
+    }
+
+    /** Reports whether any of this client's candidates for the name leads, after adding {@code change} to their number. */
+    void leaders(String name, int change) {
+        synchronized (leaders) {
+            int count = leaders.merge(name, change, Integer::sum);
+            leaders.remove(name, 0);
+            add(listener -> listener.onLeadership(name, count > 0));
+        }
+    }
+
+    private void add(Consumer<LockListener> event) {
+        if (listeners.isEmpty()) {
+            return;
+        }
         synchronized (queue) {
             if (queue.size() >= MOST) {
                 dropped++;
@@ -70,7 +89,7 @@ final class Events {
 
     private void drain() {
         while (true) {
-            LockEvent event;
+            Consumer<LockListener> event;
             long lost;
             synchronized (queue) {
                 event = queue.poll();
@@ -87,9 +106,9 @@ final class Events {
             }
             for (LockListener listener : listeners) {
                 try {
-                    listener.onEvent(event);
+                    event.accept(listener);
                 } catch (Throwable e) {
-                    log.log(Level.WARNING, "a listener threw an exception on " + event, e);
+                    log.log(Level.WARNING, "a listener of " + store + " threw an exception", e);
                 }
             }
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
@@ -78,6 +79,10 @@ final class Hold {
 
     private boolean inFlight;
     private int failedRenewals;
+    private @Nullable Throwable lastFailure;
+    /** See {@link LeaseOptions#reported}. */
+    private boolean reported;
+
     private Alarms.@Nullable Alarm alarm;
 
     private final LossSignal lossSignal = new LossSignal();
@@ -86,8 +91,9 @@ final class Hold {
     private @Nullable CompletableFuture<Void> renewalDone;
 
     /** Creates the first hold of a claim. */
-    Hold(Grant grant, TokenScale tokens, long lastWaiter, long holdAtMost, long now, Caller caller) {
+    Hold(Grant grant, TokenScale tokens, long lastWaiter, long holdAtMost, long now, Caller caller, boolean reported) {
         this(grant, tokens, 0, now, lastWaiter, holdAtMost, start(grant, holdAtMost, now), now, caller);
+        this.reported = reported;
     }
 
     /**
@@ -154,8 +160,32 @@ final class Hold {
         return fixedEnd - acquiredAt < Nanos.FOREVER;
     }
 
+    /** Whether the confirmed lease lasts for the whole hold, so that its end is no failure of the store. */
+    boolean endsAtLimit() {
+        return isLimited() && !needsRenewal();
+    }
+
     long limit() {
         return fixedEnd;
+    }
+
+    /** Whether the claim tells a revoke that no renewal extends this hold. It then serves no further turns. */
+    boolean isNeverRenewed() {
+        return Owners.has(claim.owner(), Owners.Flag.NEVER_RENEWED);
+    }
+
+    boolean isReported() {
+        return reported;
+    }
+
+    void markReported() {
+        reported = true;
+    }
+
+    /** Why the last renewal failed; null if it was confirmed. */
+    @Nullable
+    Throwable lastFailure() {
+        return lastFailure;
     }
 
     State state() {
@@ -215,6 +245,7 @@ final class Hold {
      */
     boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()
+                && !isNeverRenewed()
                 && number <= lastWaiter
                 && options.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
@@ -236,7 +267,9 @@ final class Hold {
 
     /** Creates the hold for the claim's next turn. */
     Hold next(LeaseOptions options, Caller caller, long now) {
-        return new Hold(grant, tokens, turn + 1, grantedAt, lastWaiter, options.holdAtMost(), now, now, caller);
+        Hold next = new Hold(grant, tokens, turn + 1, grantedAt, lastWaiter, options.holdAtMost(), now, now, caller);
+        next.reported = options.reported();
+        return next;
     }
 
     /** The lease's end, less a margin of 1 % for clock drift and 2 ms for clock resolution. */
@@ -269,8 +302,11 @@ final class Hold {
     /** Applies a confirmed renewal. The deadline never moves back, because earlier confirmations remain valid. */
     void renewed(Grant renewed, long now) {
         grant = renewed;
-        deadline = Nanos.later(deadline, deadline(renewed));
+        if (!isNeverRenewed()) {
+            deadline = Nanos.later(deadline, deadline(renewed));
+        }
         failedRenewals = 0;
+        lastFailure = null;
         updateTimes();
         // Prevents a busy loop if the backend returns an old 'since'.
         nextCheck = Nanos.later(nextCheck, now + slack());
@@ -315,7 +351,8 @@ final class Hold {
     }
 
     /** Schedules a retry with exponential back-off, from a sixtieth to a tenth of the lease. */
-    void renewalFailed(long now, LongUnaryOperator jitter) {
+    void renewalFailed(Throwable failure, long now, LongUnaryOperator jitter) {
+        lastFailure = failure;
         long lease = Nanos.of(grant.lease());
         nextCheck = now + jitter.applyAsLong(Math.min(lease / 10, (lease / 60) << Math.min(failedRenewals, 10)));
         failedRenewals++;

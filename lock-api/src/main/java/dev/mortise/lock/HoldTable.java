@@ -33,12 +33,14 @@ final class HoldTable {
     private final Undos undos;
     private final Function<Hold, Lease> newLease;
     private final Consumer<String> onFreed;
+    private final LeaseLog log;
 
     HoldTable(EngineContext context, Undos undos, Function<Hold, Lease> newLease, Consumer<String> onFreed) {
         this.context = context;
         this.undos = undos;
         this.newLease = newLease;
         this.onFreed = onFreed;
+        log = new LeaseLog(context);
     }
 
     /** This client's live hold of the name, if there is one. */
@@ -69,9 +71,32 @@ final class HoldTable {
         hold.attach(lease);
         holds.put(name, hold);
         setAlarm(hold);
-        context.events()
-                .publish(LockEvent.Kind.ACQUIRED, hold.claim(), hold.token(), took, hold.end() - context.now(), null);
+        publish(LockEvent.Kind.ACQUIRED, hold, took, hold.end() - context.now());
         return lease;
+    }
+
+    /** Reports a hold that a recipe has acquired and now gives to its caller. Takes the mutex. */
+    void report(Hold hold, long took) {
+        context.lock();
+        try {
+            hold.markReported();
+            publish(LockEvent.Kind.ACQUIRED, hold, took, hold.end() - context.now());
+            if (!hold.isActive()) {
+                publishEnd(LockEvent.Kind.LOST, hold, 0);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void publishEnd(LockEvent.Kind kind, Hold hold, long remaining) {
+        publish(kind, hold, context.now() - hold.acquiredAt(), remaining);
+    }
+
+    private void publish(LockEvent.Kind kind, Hold hold, long took, long remaining) {
+        if (hold.isReported()) {
+            context.events().publish(kind, hold.claim(), hold.token(), took, remaining, null);
+        }
     }
 
     private void setAlarm(Hold hold) {
@@ -174,7 +199,18 @@ final class HoldTable {
                     "the backend returned " + live + " for token "
                             + hold.grant().token());
         }
-        hold.renewalFailed(now, context::jitter);
+        Throwable cause = why != null
+                ? why
+                : LockStoreException.transientFailure(
+                        context.store(),
+                        "the renewal was not confirmed",
+                        "check that the store can be reached",
+                        true,
+                        null);
+        if (hold.lastFailure() == null) {
+            log.renewalFailed(hold, cause);
+        }
+        hold.renewalFailed(cause, now, context::jitter);
         setAlarm(hold);
         context.events().publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
     }
@@ -193,7 +229,8 @@ final class HoldTable {
     }
 
     private void lose(Hold hold, Loss.Reason reason) {
-        notifyLoss(hold, new Loss(hold.claim().name(), hold.token(), reason, context.store()));
+        end(hold, Hold.State.LOST);
+        notifyLoss(hold, reason);
         if (reason == Loss.Reason.REVOKED) {
             // The backend may still keep a connection for the claim.
             undos.add(hold.claim(), hold.token(), false);
@@ -203,10 +240,19 @@ final class HoldTable {
         onFreed.accept(hold.claim().name());
     }
 
+    /** Tells the holder, the listeners and the log that a hold, which has ended, was lost. */
+    void notifyLoss(Hold hold, Loss.Reason reason) {
+        String name = hold.claim().name();
+        notifyLoss(
+                hold,
+                reason == Loss.Reason.EXPIRED && hold.endsAtLimit()
+                        ? Loss.atLimit(name, hold.token(), context.store())
+                        : Loss.after(hold.lastFailure(), name, hold.token(), reason, context.store()));
+    }
+
     private void notifyLoss(Hold hold, Loss loss) {
-        end(hold, Hold.State.LOST);
-        long now = context.now();
-        context.events().publish(LockEvent.Kind.LOST, hold.claim(), hold.token(), now - hold.acquiredAt(), 0, null);
+        log.lost(hold, loss);
+        publishEnd(LockEvent.Kind.LOST, hold, 0);
         hold.lossSignal().fire(loss, context.workers().waiting());
     }
 
@@ -216,15 +262,8 @@ final class HoldTable {
                 "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token()
                         + " was dropped without being released; it is released now. Use try-with-resources",
                 hold.caller().stack());
-        long now = context.now();
-        context.events()
-                .publish(
-                        LockEvent.Kind.LEAKED,
-                        hold.claim(),
-                        hold.token(),
-                        now - hold.acquiredAt(),
-                        hold.end() - now,
-                        null);
+        hold.markReported();
+        publishEnd(LockEvent.Kind.LEAKED, hold, hold.end() - context.now());
         giveUp(hold);
     }
 
@@ -327,7 +366,11 @@ final class HoldTable {
     /** Ends all holds as lost, and returns them. The caller must release their claims. */
     List<Hold> close() {
         List<Hold> all = List.copyOf(holds.values());
-        all.forEach(hold -> notifyLoss(hold, Loss.byClose(hold.claim().name(), hold.token(), context.store())));
+        for (Hold hold : all) {
+            end(hold, Hold.State.LOST);
+            notifyLoss(hold, Loss.byClose(hold.claim().name(), hold.token(), context.store()));
+        }
+        log.flush();
         return all;
     }
 

@@ -46,7 +46,7 @@ final class Inspection {
     /**
      * Tries to acquire until it succeeds or finds a holder. A refusal without a holder does not mean that another caller
      * is doing the work: the lock was just released, competing claims all lost, or a crash has left a quarantine, which
-     * refuses the next caller however late it comes.
+     * refuses the next caller however late it comes. The caller must {@linkplain ReportedCall report} the result.
      */
     Tried acquireOrFindHolder(String name, LeaseOptions options) throws InterruptedException {
         long quarantine = context.guarantees().quarantines()
@@ -54,7 +54,7 @@ final class Inspection {
                 : 0;
         Patience limit = new Patience(context, context.callTimeout() + quarantine);
         while (true) {
-            Optional<Lease> lease = engine.acquire(name, options, false, 0);
+            Optional<Lease> lease = engine.acquire(name, options.unreported(), false, 0);
             Optional<Holder> claim = lease.isPresent() ? Optional.empty() : claim(name);
             if (lease.isPresent() || claim.isPresent() || limit.isOver()) {
                 return new Tried(lease, claim);

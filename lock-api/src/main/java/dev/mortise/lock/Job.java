@@ -127,24 +127,64 @@ public final class Job {
     }
 
     /** The lease is present if the outcome is {@link Outcome#RAN}. */
-    record Admission(Outcome outcome, Optional<Lease> lease) {}
+    private record Admission(Outcome outcome, Optional<Lease> lease) {}
 
     private <E extends Exception> Outcome run(Due due, Duration patience, boolean markFirst, LockBody<E> body)
             throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
         Admission admission = admit(due, LeaseOptions.patience(patience), markFirst);
-        Marks.Step step = due.step(marks.wallMillis());
-        boolean unused = engine.<E>runIfPresent(admission.lease(), lease -> {
-            body.run(lease);
-            if (!markFirst && !step.onlyChecks() && !lease.isLost()) {
-                markDone(lease, step);
+        if (admission.lease().isPresent()) {
+            Marks.Step step = due.step(marks.wallMillis());
+            JobEvent.Kind result = JobEvent.Kind.FAILED;
+            try {
+                boolean unused = engine.<E>runIfPresent(admission.lease(), lease -> {
+                    body.run(lease);
+                    if (!markFirst && !step.onlyChecks() && !lease.isLost()) {
+                        markDone(lease, step);
+                    }
+                });
+                result = JobEvent.Kind.SUCCEEDED;
+            } finally {
+                publish(result);
             }
-        });
+        }
         return admission.outcome();
     }
 
+    /** Marks the run as started and returns its lease, or empty if it is to be skipped. */
+    Optional<Lease> start(Due due) throws InterruptedException {
+        Optional<Lease> lease = admit(due, 0, true).lease();
+        lease.ifPresent(unused -> publish(JobEvent.Kind.STARTED));
+        return lease;
+    }
+
+    private void publish(JobEvent.Kind kind) {
+        context.events().job(name, kind, context.time().wallClock());
+    }
+
+    /** Reports every result but a run, whose end only the caller knows. */
+    private Admission admit(Due due, long nanos, boolean markFirst) throws InterruptedException {
+        ReportedCall call = new ReportedCall(engine, name);
+        Admission admission;
+        try {
+            admission = call.reportingFailure(() -> awaitAdmission(due, nanos, markFirst));
+        } catch (RuntimeException e) {
+            publish(JobEvent.Kind.FAILED);
+            throw e;
+        }
+        switch (admission.outcome()) {
+            case RAN -> call.acquired(admission.lease().orElseThrow());
+            case ALREADY_DONE -> publish(JobEvent.Kind.ALREADY_DONE);
+            case BUSY -> {
+                call.refused();
+                publish(JobEvent.Kind.BUSY);
+            }
+        }
+        return admission;
+    }
+
     /** Reads the mark first, so that the late callers of a finished run never take the lock. */
-    Admission admit(Due due, long nanos, boolean markFirst) throws InterruptedException {
+    private Admission awaitAdmission(Due due, long nanos, boolean markFirst) throws InterruptedException {
         marks.requireSupported(name);
         Patience patience = new Patience(context, nanos);
         Patience retries = new Patience(context, Math.max(nanos, due.interval() == 0 ? 0 : context.callTimeout()));

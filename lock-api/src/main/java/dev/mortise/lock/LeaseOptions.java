@@ -7,10 +7,20 @@ import java.time.Duration;
  * The lease length that a caller requests, and the limit of its hold.
  *
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
+ * @param reported whether listeners are told of the wait and of the lease's start and end. A recipe's own steps are
+ *     not what the user did, so it reports through {@link ReportedCall} instead
  */
-record LeaseOptions(Duration lease, long holdAtMost) {
+record LeaseOptions(Duration lease, long holdAtMost, boolean reported) {
+    LeaseOptions(Duration lease, long holdAtMost) {
+        this(lease, holdAtMost, true);
+    }
+
+    LeaseOptions unreported() {
+        return new LeaseOptions(lease, holdAtMost, false);
+    }
+
     LeaseOptions withLease(Duration other) {
-        return new LeaseOptions(other, holdAtMost);
+        return new LeaseOptions(other, holdAtMost, reported);
     }
 
     /** Checks a user's patience, and converts it to nanoseconds. */

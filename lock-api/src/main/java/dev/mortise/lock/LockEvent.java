@@ -6,7 +6,13 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** One thing that happened to a lock in this client. Immutable. */
+/**
+ * One thing that happened to a lock in this client. Immutable.
+ *
+ * <p>ACQUIRED, WAITED, RELEASED and LOST follow the user's calls: a wait for a permit is one event, however many locks it
+ * tries, and a job that is already done has none. The other kinds follow the requests, also those for the helper locks
+ * of permits, shared locks and reservations.
+ */
 public final class LockEvent {
     private final Kind kind;
     private final String store;
@@ -72,7 +78,7 @@ public final class LockEvent {
         return name;
     }
 
-    /** The owner id of the claim, which all its turns share; empty if no claim was made. */
+    /** The owner id of the claim, which all its turns share; empty if the event has no single claim. */
     public String owner() {
         return owner;
     }

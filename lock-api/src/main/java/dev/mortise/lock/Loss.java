@@ -3,6 +3,7 @@ package dev.mortise.lock;
 import dev.mortise.lock.spi.Claim;
 import java.io.Serializable;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /** Describes a lease that ended without a release. Immutable. */
 public final class Loss implements Serializable {
@@ -13,31 +14,56 @@ public final class Loss implements Serializable {
     private final Reason reason;
     private final String store;
     private final boolean clientClosed;
+    private final boolean atLimit;
+    private final transient @Nullable Throwable cause;
 
     Loss(String name, long token, Reason reason, String store) {
-        this(name, token, reason, store, false);
+        this(name, token, reason, store, false, false, null);
     }
 
-    private Loss(String name, long token, Reason reason, String store, boolean clientClosed) {
-        this.clientClosed = clientClosed;
+    private Loss(
+            String name,
+            long token,
+            Reason reason,
+            String store,
+            boolean clientClosed,
+            boolean atLimit,
+            @Nullable Throwable cause) {
         this.name = name;
         this.token = token;
         this.reason = Objects.requireNonNull(reason, "reason");
         this.store = store;
+        this.clientClosed = clientClosed;
+        this.atLimit = atLimit;
+        this.cause = cause;
     }
 
     static Loss byClose(String name, long token, String store) {
-        return new Loss(name, token, Reason.REVOKED, store, true);
+        return new Loss(name, token, Reason.REVOKED, store, true, false, null);
+    }
+
+    static Loss atLimit(String name, long token, String store) {
+        return new Loss(name, token, Reason.EXPIRED, store, false, true, null);
+    }
+
+    /** A loss after a renewal that failed with {@code cause}, if one did. */
+    static Loss after(@Nullable Throwable cause, String name, long token, Reason reason, String store) {
+        return new Loss(name, token, reason, store, false, false, cause);
     }
 
     /** This loss, as that of a lease which depends on the lost one. */
     Loss of(String name, long token) {
-        return new Loss(name, token, reason, store, clientClosed);
+        return new Loss(name, token, reason, store, clientClosed, atLimit, cause);
+    }
+
+    @Nullable
+    Throwable cause() {
+        return cause;
     }
 
     /** How a lease can be lost. */
     public enum Reason {
-        /** The deadline passed without a confirmed renewal. The store may still have the claim, or a new holder. */
+        /** The deadline passed without a confirmed renewal, or the hold reached its limit. The store may still have the claim, or a new holder. */
         EXPIRED,
         /** The lease ended before its deadline: the store dropped the claim, or the client was closed. */
         REVOKED
@@ -61,7 +87,7 @@ public final class Loss implements Serializable {
     public String toString() {
         return "the lease of '" + Claim.printable(name) + "' with token " + token + " in " + store
                 + switch (reason) {
-                    case EXPIRED -> " ended without a confirmed renewal";
+                    case EXPIRED -> atLimit ? " reached the limit of its hold" : " ended without a confirmed renewal";
                     case REVOKED -> clientClosed ? " ended because its client was closed" : " was ended by the store";
                 };
     }

@@ -76,8 +76,11 @@ public final class Once {
     public <E extends Exception> Outcome run(Duration patience, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
         Patience limit = new Patience(context, LeaseOptions.patience(patience));
+        ReportedCall call = new ReportedCall(engine, lockName());
         while (true) {
-            Inspection.Tried tried = limit.retrying(() -> inspection.acquireOrFindHolder(lockName(), options));
+            Inspection.Tried tried = call.reportingFailure(
+                    () -> limit.retrying(() -> inspection.acquireOrFindHolder(lockName(), options)));
+            tried.lease().ifPresent(call::acquired);
             if (engine.<E>runIfPresent(tried.lease(), lease -> runAndRemember(lease, body))) {
                 return Outcome.RAN;
             }
@@ -87,6 +90,7 @@ public final class Once {
                 return Outcome.ALREADY_DONE;
             }
             if (limit.isOver()) {
+                call.refused();
                 return Outcome.BUSY;
             }
             limit.pause();

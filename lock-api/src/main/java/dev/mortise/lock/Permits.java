@@ -42,6 +42,10 @@ public final class Permits {
 
     /** Tries each permit once. Returns empty if all are held, or the last free one is left to a waiter. */
     public Optional<Lease> tryAcquire() throws InterruptedException {
+        return new ReportedCall(engine, locks.name()).acquire(this::scanOnce);
+    }
+
+    private Optional<Lease> scanOnce() throws InterruptedException {
         if (gate.isClosed()
                 && locks.names().stream()
                                 .filter(name -> inspection.claim(name).isEmpty())
@@ -86,9 +90,14 @@ public final class Permits {
             throw new IllegalArgumentException(
                     "cannot acquire " + wanted + " of " + this + "; ask for 1 to " + locks.count());
         }
-        return wanted == 1
-                ? tryAcquire(patience).map(lease -> new Leases(List.of(lease)))
-                : collect(wanted, new Patience(engine.context(), LeaseOptions.patience(patience)));
+        if (wanted == 1) {
+            return tryAcquire(patience).map(lease -> new Leases(List.of(lease)));
+        }
+        Patience limit = new Patience(engine.context(), LeaseOptions.patience(patience));
+        ReportedCall call = new ReportedCall(engine, locks.name());
+        Optional<Leases> leases = call.reportingFailure(() -> collect(wanted, limit));
+        leases.ifPresentOrElse(all -> all.forEach(call::acquired), call::refused);
+        return leases;
     }
 
     /** As {@link #run(LockBody)}, with several permits. */
@@ -108,16 +117,20 @@ public final class Permits {
     }
 
     private Optional<Lease> acquireOne(long nanos) throws InterruptedException {
+        return new ReportedCall(engine, locks.name()).acquire(() -> awaitOne(nanos));
+    }
+
+    private Optional<Lease> awaitOne(long nanos) throws InterruptedException {
         Patience patience = new Patience(engine.context(), nanos);
         if (nanos == 0 || !gate.hasLocalCallers()) {
-            Optional<Lease> lease = patience.retrying(this::tryAcquire);
+            Optional<Lease> lease = patience.retrying(this::scanOnce);
             if (lease.isPresent() || nanos == 0) {
                 return lease;
             }
         }
         Optional<Leases> leases = collect(1, patience);
         // A crashed waiter may have blocked the gate.
-        return leases.isPresent() ? Optional.of(leases.get().iterator().next()) : tryAcquire();
+        return leases.isPresent() ? Optional.of(leases.get().iterator().next()) : scanOnce();
     }
 
     /** Starts again if the gate was lost during the wait. */

@@ -64,8 +64,8 @@ final class Recipes {
     Permits permits(String name, int count, LeaseOptions options) {
         return new Permits(
                 inspection,
-                new PermitLocks(engine, name, count, options),
-                new Gate(engine, inspection, gateQueues, name, name + "#gate", options));
+                new PermitLocks(engine, name, count, options.unreported()),
+                new Gate(engine, inspection, gateQueues, name, name + "#gate", options.unreported()));
     }
 
     SharedLock shared(String name, LeaseOptions options) {
@@ -73,7 +73,7 @@ final class Recipes {
         return new SharedLock(
                 threadHolds,
                 readPermits,
-                new PermitLocks(engine, gate, PermitLocks.MOST, options),
-                new Gate(engine, inspection, gateQueues, gate, gate, options));
+                new PermitLocks(engine, gate, PermitLocks.MOST, options.unreported()),
+                new Gate(engine, inspection, gateQueues, gate, gate, options.unreported()));
     }
 }

@@ -49,7 +49,7 @@ final class Reservations {
         List<Lease> held = new ArrayList<>();
         try {
             for (String name : id.names()) {
-                Optional<Lease> lease = acquire(name, options);
+                Optional<Lease> lease = new ReportedCall(engine, name).acquire(() -> acquire(name, options));
                 if (lease.isEmpty()) {
                     return false;
                 }

@@ -87,7 +87,9 @@ public final class SharedLock implements ReadWriteLock {
     public ThreadLock readLock() {
         return new ThreadLock(engine, holds, key("read"), patience -> {
             ThreadHolds.Entry writer = holds.get(key("write"));
-            return writer == null ? acquire(patience, false) : downgrade(writer.lease(), patience);
+            return writer == null
+                    ? acquire(patience, false)
+                    : newCall().acquire(() -> downgrade(writer.lease(), patience));
         });
     }
 
@@ -106,8 +108,16 @@ public final class SharedLock implements ReadWriteLock {
         return new ThreadHolds.Key(kind, permits.name());
     }
 
-    /** Starts again if the gate was lost during the wait, because a writer may then have passed. */
+    private ReportedCall newCall() {
+        return new ReportedCall(engine, permits.name());
+    }
+
     private Optional<Lease> acquire(long nanos, boolean write) throws InterruptedException {
+        return newCall().acquire(() -> passGate(nanos, write));
+    }
+
+    /** Starts again if the gate was lost during the wait, because a writer may then have passed. */
+    private Optional<Lease> passGate(long nanos, boolean write) throws InterruptedException {
         Patience patience = new Patience(engine.context(), nanos);
         while (true) {
             try {

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** A leader's work during one term. Simulations script it; {@link TermThread} runs a user's body. */
 interface Term {
@@ -12,4 +13,9 @@ interface Term {
 
     /** Whether the work runs on the calling thread, which therefore cannot wait for it. */
     boolean isCaller();
+
+    /** Shows where the body is running, if that is known. */
+    default @Nullable Throwable stackTrace() {
+        return null;
+    }
 }

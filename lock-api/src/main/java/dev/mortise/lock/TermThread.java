@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Runs a leader's body on a thread of its own, so that no interrupt carries over to the next term. */
 final class TermThread implements Term {
-    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.election");
 
     private final CompletableFuture<Void> ended = new CompletableFuture<>();
 
@@ -36,9 +36,7 @@ final class TermThread implements Term {
     private void run(Engine engine, Lease lease, LockBody<?> body) {
         try {
             boolean unused = engine.call(lease, held -> lead(held, body));
-        } catch (LeaseLostException e) {
-            LOG.log(Level.INFO, "a leader's term ended: " + e.getMessage());
-        } catch (InterruptedException e) {
+        } catch (LeaseLostException | InterruptedException e) {
             LOG.log(Level.DEBUG, "a leader has stepped down: " + lease);
         } catch (Throwable e) {
             LOG.log(Level.WARNING, "a leader's body threw an exception, which ends the term of its " + lease, e);
@@ -91,6 +89,13 @@ final class TermThread implements Term {
     @Override
     public CompletableFuture<Void> ended() {
         return ended;
+    }
+
+    @Override
+    public Throwable stackTrace() {
+        Throwable trace = new Throwable("the body is running here, on " + thread.getName());
+        trace.setStackTrace(thread.getStackTrace());
+        return trace;
     }
 
     @Override

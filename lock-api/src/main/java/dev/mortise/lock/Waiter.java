@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -59,6 +60,8 @@ final class Waiter {
     private @Nullable Hold granted;
     private long pause;
     private long sentAt;
+    /** When the only claim that can be flagged as never renewed was sent. */
+    private long firstSentAt;
 
     /** The latest end of the holder's lease, according to the last refusal. */
     private long heldUntil;
@@ -150,15 +153,27 @@ final class Waiter {
         state = State.QUEUED;
     }
 
+    /** Whether the next attempt is the first of a hold that one lease covers, on a store that can revoke. */
+    boolean needsNoRenewal() {
+        return claim == null
+                && options.holdAtMost() <= Nanos.of(options.lease())
+                && context.guarantees().outlivesClient();
+    }
+
     /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
-    Claim beginAttempt(long lastWaiter) {
+    Claim beginAttempt(long lastWaiter, boolean neverRenewed) {
         cancelAlarm();
         call = null;
         sendsItself = false;
         state = State.CALLING;
-        Claim next = context.limited(Claim.of(name, context.newOwner(), options.lease()), options.holdAtMost());
-        claim = next;
         sentAt = context.now();
+        String owner = context.newOwner();
+        if (neverRenewed) {
+            owner = Owners.flagged(owner, Owners.Flag.NEVER_RENEWED);
+            firstSentAt = sentAt;
+        }
+        Claim next = context.limited(Claim.of(name, owner, options.lease()), options.holdAtMost());
+        claim = next;
         this.lastWaiter = lastWaiter;
         return next;
     }
@@ -166,6 +181,10 @@ final class Waiter {
     void send(Claim claim, Duration patience, Gateway.Callback<Attempt> response) {
         sendsItself = true;
         call = context.gateway().acquire(claim, patience, on, response);
+    }
+
+    void adopt(Grant held, Claim heir, Gateway.Callback<Grant> response) {
+        context.gateway().adopt(held, heir, on, response);
     }
 
     boolean isLatest(Claim other) {
@@ -226,9 +245,21 @@ final class Waiter {
     }
 
     Hold firstTurn(Grant grant, long now) {
+        if (Owners.has(grant.owner(), Owners.Flag.NEVER_RENEWED)) {
+            // A resent request restarts the lease, perhaps after a revoke has read the remaining time.
+            Grant first =
+                    grant.claim().granted(grant.lease(), grant.token(), Nanos.earlier(grant.since(), firstSentAt));
+            return new Hold(first, context.tokens(), 0, options.holdAtMost(), now, caller, options.reported());
+        }
         // For an earlier attempt, the queue at the time of sending is no longer known.
         return new Hold(
-                grant, context.tokens(), isLatest(grant.claim()) ? lastWaiter : 0, options.holdAtMost(), now, caller);
+                grant,
+                context.tokens(),
+                isLatest(grant.claim()) ? lastWaiter : 0,
+                options.holdAtMost(),
+                now,
+                caller,
+                options.reported());
     }
 
     boolean mayTakeTurnAfter(Hold hold, long now) {
@@ -253,7 +284,7 @@ final class Waiter {
         state = State.DONE;
         cancelAlarm();
         context.alarms().cancel(warning);
-        if (granted == null) {
+        if (granted == null && options.reported()) {
             context.events().waited(name, claim == null ? "" : claim.owner(), context.now() - start, failure);
         }
     }

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -166,8 +167,10 @@ final class Waiters {
     }
 
     private void sendAcquire(Waiter waiter) {
-        Duration left = waiter.left(context.now());
-        Claim claim = begin(waiter, left);
+        // The flag counts a lease from the sending of the request, so that request must not wait in the store.
+        boolean neverRenewed = waiter.needsNoRenewal();
+        Duration left = neverRenewed ? Duration.ZERO : waiter.left(context.now());
+        Claim claim = begin(waiter, left, neverRenewed);
         Throwable retried = outages.lastFailure(waiter.name());
         context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
@@ -175,8 +178,8 @@ final class Waiters {
         waiter.send(claim, patience, (attempt, error) -> onResponse(waiter, claim, attempt, error));
     }
 
-    private Claim begin(Waiter waiter, Duration left) {
-        Claim claim = waiter.beginAttempt(numbers);
+    private Claim begin(Waiter waiter, Duration left, boolean neverRenewed) {
+        Claim claim = waiter.beginAttempt(numbers, neverRenewed);
         long latest = Nanos.of(left) + 2 * context.callTimeout();
         if (latest < Nanos.FOREVER) {
             watchForHang(waiter, claim, context.now() + latest);
@@ -205,7 +208,7 @@ final class Waiters {
 
     /** Starts an attempt that another caller's release will carry. {@link #onHandOff} must receive its result. */
     Claim beginHandOff(Waiter waiter) {
-        return begin(waiter, Duration.ZERO);
+        return begin(waiter, Duration.ZERO, false);
     }
 
     /**
@@ -293,7 +296,11 @@ final class Waiters {
                 boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
                 Hold hold = waiter.firstTurn(grant, now);
                 if (wanted && !hold.isExpired(now) && !holds.outdated(grant)) {
-                    grant(waiter, hold);
+                    if (hold.isNeverRenewed() && hold.needsRenewal()) {
+                        replaceWithRenewable(waiter, grant);
+                    } else {
+                        grant(waiter, hold);
+                    }
                     return;
                 }
                 // The grant has expired, is no longer wanted, or is older than a grant that this client holds.
@@ -308,12 +315,34 @@ final class Waiters {
                 finish(waiter, Optional.empty(), failure);
             } else if (!waiter.isQueued() || waiter.isOver(now)) {
                 finish(waiter, Optional.empty(), null);
+            } else if (Owners.has(claim.owner(), Owners.Flag.NEVER_RENEWED)) {
+                sendOrPark(waiter);
             } else {
                 pause(waiter, grant == null ? attempt : null, now);
             }
         } finally {
             context.unlock();
         }
+    }
+
+    /** The grant is too late or too short to last for the whole hold, and its flag forbids a renewal. */
+    private void replaceWithRenewable(Waiter waiter, Grant flagged) {
+        Claim heir = begin(waiter, Duration.ZERO, false);
+        waiter.adopt(flagged, heir, (grant, error) -> {
+            context.lock();
+            try {
+                if (grant == null) {
+                    undos.add(flagged.claim(), 0, false);
+                }
+                onResponse(
+                        waiter,
+                        heir,
+                        grant == null ? Attempt.held(Duration.ofMillis(1)) : Attempt.granted(grant),
+                        error);
+            } finally {
+                context.unlock();
+            }
+        });
     }
 
     private void retry(Waiter head, Throwable failure) {

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
@@ -74,6 +75,18 @@ final class FlakyBackend implements LockBackend {
     public boolean release(Claim claim) {
         failIfDown();
         return memory.release(claim);
+    }
+
+    @Override
+    public Optional<Grant> adopt(Grant held, Claim heir) {
+        failIfDown();
+        return memory.adopt(held, heir);
+    }
+
+    @Override
+    public OptionalLong advance(Claim by, long from, long to) {
+        failIfDown();
+        return memory.advance(by, from, to);
     }
 
     @Override

@@ -31,7 +31,7 @@ class OperatorProperties extends VirtualTimeProperty {
         assertThat(reached).isGreaterThan(tries / 4);
     }
 
-    @Property(tries = 60, seed = "1")
+    @Property(tries = 120, seed = "1")
     void aBreakNeverGivesTwoHolders(@ForAll("seeds") long seed) {
         breakLock(seed, (world, owner) -> world.clients.get(1).revoke("a", owner));
     }
@@ -52,7 +52,8 @@ class OperatorProperties extends VirtualTimeProperty {
             world.actors.spawn(() -> {
                 // The holder's lease may be longer than the breaker's own.
                 Duration length = Duration.ofMillis(LEASE_MILLIS * (1 + world.random.nextInt(3)));
-                Lease stuck = world.clients.get(0).lock("a").withLease(length).acquire();
+                DistributedLock lock = world.clients.get(0).lock("a").withLease(length);
+                Lease stuck = (world.random.nextBoolean() ? lock : lock.withoutRenewal()).acquire();
                 String owner = world.store.holder("a").orElseThrow().owner();
                 CompletableFuture<Optional<Lease>> waiter =
                         world.clients.get(2).lock("a").tryAcquireAsync(Duration.ofDays(1));

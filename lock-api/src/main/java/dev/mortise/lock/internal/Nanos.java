@@ -27,4 +27,10 @@ public final class Nanos {
     public static long earlier(long a, long b) {
         return a - b <= 0 ? a : b;
     }
+
+    /** For messages, such as "2.5 s". */
+    public static String seconds(long nanos) {
+        long tenths = Math.max(0, nanos) / 100_000_000;
+        return tenths / 10 + "." + tenths % 10 + " s";
+    }
 }

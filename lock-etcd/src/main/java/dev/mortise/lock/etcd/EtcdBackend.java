@@ -166,6 +166,11 @@ final class EtcdBackend implements LockBackend, ServerVersions {
     }
 
     @Override
+    public Optional<Holder> quarantined(String name) {
+        return holders.quarantined(name);
+    }
+
+    @Override
     public Map<String, Holder> holders(String prefix, int limit) {
         return holders.list(prefix, limit);
     }

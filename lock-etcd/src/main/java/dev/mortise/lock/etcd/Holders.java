@@ -5,6 +5,7 @@ import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
@@ -49,9 +50,30 @@ final class Holders {
             Optional<Entry> key = holdersKey(keys, head);
             return key.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(holder(keys, key.get(), left(key.get().lease(), limit)));
+                    : Optional.of(holder(keys, key.get(), head, left(key.get().lease(), limit)));
         } catch (StoreFailure e) {
             throw e.toException(requests.shown(), "read the holder of " + keys);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** The former holder, if the oldest key is a marker whose claim key has vanished. */
+    Optional<Holder> quarantined(String name) {
+        StoredLayout keys = settings.keys(Claim.requireName(name));
+        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+            List<Entry> head = requests.read(Ops.oldest(keys, QueueView.LIMIT), limit);
+            Entry marker =
+                    head.stream().min(Comparator.comparingLong(Entry::created)).orElse(null);
+            if (marker == null
+                    || head.stream().anyMatch(entry -> entry.key().equals(StoredLayout.claimKey(marker.key())))) {
+                return Optional.empty();
+            }
+            long left = marker.lease() == 0 ? StoredLayout.seconds(marker.value()) : left(marker.lease(), limit);
+            return Optional.of(
+                    Holder.quarantined(keys.owner(marker.key()), marker.created(), Duration.ofSeconds(left)));
+        } catch (StoreFailure e) {
+            throw e.toException(requests.shown(), "read the quarantine of " + keys);
         } catch (InterruptedException e) {
             throw new IllegalStateException(e);
         }
@@ -125,7 +147,7 @@ final class Holders {
             }
             leftByLease.put(key.lease(), left);
         }
-        found.put(name, holder(keys, key, left));
+        found.put(name, holder(keys, key, queue, left));
     }
 
     /** The oldest claim key, unless it waits for a quarantine. Clients of layout 1 have no marker and wait for none. */
@@ -137,12 +159,14 @@ final class Holders {
                         || queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(keys.owner(key.key())))));
     }
 
-    private static Holder holder(StoredLayout keys, Entry key, long left) throws StoreFailure {
+    private static Holder holder(StoredLayout keys, Entry key, List<Entry> queue, long left) throws StoreFailure {
+        String owner = keys.owner(key.key());
+        long lease = StoredLayout.seconds(key.value());
+        // Until its keys are on their timers, the claim can still get a later expiry.
+        boolean awaitsTimer = Owners.has(owner, Owners.Flag.NEVER_RENEWED)
+                && queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(owner)) && entry.lease() != 0);
         return Holder.of(
-                keys.owner(key.key()),
-                key.created(),
-                Duration.ofSeconds(left),
-                Duration.ofSeconds(StoredLayout.seconds(key.value())));
+                owner, key.created(), Duration.ofSeconds(awaitsTimer ? lease : left), Duration.ofSeconds(lease));
     }
 
     /** Returns the remaining seconds of an etcd lease, or 0 if it has ended. */

@@ -5,11 +5,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Transport;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
 import io.etcd.jetcd.api.TxnRequest;
 import io.grpc.Status;
 import java.time.Duration;
@@ -96,6 +100,46 @@ class QuarantineTest extends InterceptedFixture {
         assertThat(backend.holder("a")).isEmpty();
         clock.addAndGet(LEASE.toNanos());
         await().ignoreExceptions().until(() -> tryAcquire(held.claim()).isPresent());
+    }
+
+    @Test
+    void aQuarantineIsShownUntilTheLockIsFree() throws Exception {
+        assertThat(backend.quarantined("a")).isEmpty();
+        leaveOrphan(4);
+        LockClient locks = LockClient.builder(backend).build();
+        Holder former = locks.status("a").orElseThrow();
+        assertThat(former.state()).isEqualTo(Holder.State.QUARANTINED);
+        assertThat(former.owner()).isEqualTo("crashed");
+        assertThat(former.rest()).isLessThanOrEqualTo(Duration.ofSeconds(4));
+        assertThat(tryAcquire()).isEmpty();
+
+        await().until(() -> locks.status("a").isEmpty());
+        assertThat(tryAcquire()).isPresent();
+        assertThat(backend.quarantined("a")).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aBrokenLockEndsWithoutAQuarantine(boolean fixed) throws Exception {
+        String uri = "etcd://127.0.0.1:" + server.port() + "?lease=6s";
+        try (LockClient locks = LockClient.connect(uri)) {
+            Lease lease = (fixed ? locks.lock("a").withoutRenewal() : locks.lock("a")).acquire();
+            if (fixed) {
+                await().until(() -> lease.remaining().toSeconds() < 3);
+            }
+            String owner = locks.holder("a").orElseThrow().owner();
+            try (LockClient operator = LockClient.connect(uri)) {
+                operator.revoke("a", owner);
+            }
+            Holder broken = locks.status("a").orElseThrow();
+            assertThat(broken.state()).isEqualTo(Holder.State.BROKEN);
+            assertThat(broken.rest().toSeconds())
+                    .isLessThanOrEqualTo(Owners.has(owner, Owners.Flag.NEVER_RENEWED) ? 3 : 6);
+
+            await().until(() -> locks.holder("a").isEmpty());
+            assertThat(lease.isHeld()).isFalse();
+            await().atMost(Duration.ofSeconds(3)).until(() -> locks.status("a").isEmpty());
+        }
     }
 
     @Test

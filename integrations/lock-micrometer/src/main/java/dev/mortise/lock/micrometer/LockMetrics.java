@@ -1,5 +1,6 @@
 package dev.mortise.lock.micrometer;
 
+import dev.mortise.lock.JobEvent;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockListener;
 import dev.mortise.lock.LockStoreException;
@@ -8,12 +9,16 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tag;
 import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.TimeGauge;
 import io.micrometer.core.instrument.Timer;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 
 /**
@@ -30,19 +35,26 @@ import java.util.function.Function;
  *   <li>{@code mortise.lock.hold}: a timer of leases, however they ended
  *   <li>{@code mortise.lock.held}: a gauge of the leases that are held
  *   <li>{@code mortise.lock.losses}, {@code mortise.lock.renewal.failures} and {@code mortise.store.errors}: counters
+ *   <li>{@code mortise.job.calls}: a counter with the tags {@code name} and {@code outcome}
+ *   <li>{@code mortise.job.last.success}: a gauge of the epoch time at which a job last succeeded here
+ *   <li>{@code mortise.leader}: a gauge that is 1 while this client leads an election
  * </ul>
+ *
+ * <p>The first 100 jobs and elections are tagged with their {@code name}. Further jobs share the tag {@code (other)}, and further
+ * elections have no gauge.
  */
 public final class LockMetrics implements LockListener, MeterBinder {
+    private static final int MOST_NAMES = 100;
+
     private final CompositeMeterRegistry registry = new CompositeMeterRegistry();
     private final Tags commonTags;
     private final Function<String, Iterable<Tag>> nameTags;
     private final Map<Tags, Meters> meters = new ConcurrentHashMap<>();
 
-    /**
-     * The held token of each name. A client holds one lease of a name at a time, but may report its end after the next
-     * has begun.
-     */
-    private final Map<String, Long> held = new ConcurrentHashMap<>();
+    private final Map<String, AtomicLong> lastSuccesses = new ConcurrentHashMap<>();
+    private final Map<String, AtomicLong> leaders = new ConcurrentHashMap<>();
+    /** The number of leases by name and token. A reader that was the writer has the writer's token. */
+    private final Map<Map.Entry<String, Long>, Integer> held = new ConcurrentHashMap<>();
 
     /** Creates meters without tags for lock names, whose number is usually unbounded. */
     public LockMetrics() {
@@ -64,7 +76,12 @@ public final class LockMetrics implements LockListener, MeterBinder {
     public LockMetrics(Iterable<Tag> tags, Function<String, Iterable<Tag>> nameTags) {
         this.commonTags = Tags.of(tags);
         this.nameTags = Objects.requireNonNull(nameTags, "nameTags");
-        Gauge.builder("mortise.lock.held", held, Map::size)
+        Gauge.builder(
+                        "mortise.lock.held",
+                        held,
+                        leases -> leases.values().stream()
+                                .mapToInt(count -> count)
+                                .sum())
                 .description("Leases that this client holds")
                 .tags(commonTags)
                 .register(registry);
@@ -87,7 +104,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
         switch (event.kind()) {
             case ACQUIRED -> {
                 of.acquired.record(event.took());
-                held.put(event.name(), event.token().orElse(0));
+                held.merge(key(event), 1, Integer::sum);
             }
             case WAITED -> (storeError ? of.failed : of.busy).record(event.took());
             case UNCERTAIN -> of.renewalFailures.increment();
@@ -100,8 +117,58 @@ public final class LockMetrics implements LockListener, MeterBinder {
         }
     }
 
+    @Override
+    public void onJob(JobEvent event) {
+        String job =
+                lastSuccesses.size() < MOST_NAMES || lastSuccesses.containsKey(event.name()) ? event.name() : "(other)";
+        AtomicLong lastSuccess = lastSuccesses.computeIfAbsent(job, this::registerJob);
+        jobCalls(job, event.kind()).increment();
+        if (event.kind() == JobEvent.Kind.SUCCEEDED) {
+            lastSuccess.set(event.time().toEpochMilli());
+        }
+    }
+
+    /** Registers every outcome's counter, so that the first failure shows as an increase. */
+    private AtomicLong registerJob(String job) {
+        for (JobEvent.Kind kind : JobEvent.Kind.values()) {
+            Counter unused = jobCalls(job, kind);
+        }
+        AtomicLong millis = new AtomicLong();
+        TimeGauge.builder("mortise.job.last.success", millis, TimeUnit.MILLISECONDS, AtomicLong::get)
+                .description("Epoch time at which the job last succeeded in this process; 0 if it has not")
+                .tags(commonTags.and("name", job))
+                .register(registry);
+        return millis;
+    }
+
+    private Counter jobCalls(String job, JobEvent.Kind kind) {
+        Tags tags = commonTags.and("name", job, "outcome", kind.name().toLowerCase(Locale.ROOT));
+        return Meters.counter(registry, tags, "mortise.job.calls", "Calls of a job, by their result");
+    }
+
+    @Override
+    public void onLeadership(String name, boolean leading) {
+        if (leaders.size() < MOST_NAMES || leaders.containsKey(name)) {
+            leaders.computeIfAbsent(name, this::registerElection).set(leading ? 1 : 0);
+        }
+    }
+
+    private AtomicLong registerElection(String name) {
+        AtomicLong leading = new AtomicLong();
+        Gauge.builder("mortise.leader", leading, AtomicLong::get)
+                .description("1 while this client leads the election")
+                .tags(commonTags.and("name", name))
+                .register(registry);
+        return leading;
+    }
+
+    private static Map.Entry<String, Long> key(LockEvent event) {
+        return Map.entry(event.name(), event.token().orElse(0));
+    }
+
     private void ended(LockEvent event, Meters of) {
-        boolean wasHeld = held.remove(event.name(), event.token().orElse(0));
+        boolean wasHeld = held.containsKey(key(event));
+        held.computeIfPresent(key(event), (key, count) -> count == 1 ? null : count - 1);
         // UNRELEASED repeats for each retry, and also reports claims that never became a lease.
         if (wasHeld || event.kind() != LockEvent.Kind.UNRELEASED) {
             of.hold.record(event.took());

@@ -2,11 +2,16 @@ package dev.mortise.lock.micrometer;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Election;
 import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Job;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Outcome;
+import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.VirtualTime;
 import dev.mortise.lock.spi.LockBackend;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -14,6 +19,7 @@ import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
@@ -112,5 +118,73 @@ class LockMetricsTest {
                         .timer()
                         .count())
                 .isEqualTo(2);
+    }
+
+    private double calls(String job, String outcome) {
+        time.advance(Duration.ZERO);
+        return registry.get("mortise.job.calls")
+                .tags("name", job, "outcome", outcome)
+                .counter()
+                .count();
+    }
+
+    @Test
+    void aSkippedSlotIsNoRunAndKeepsTheLastSuccess() throws Exception {
+        Job job = client(new LockMetrics()).job("report");
+        Instant slot = time.wallClock();
+        assertThat(job.untilDone(slot, Duration.ZERO, lease -> time.advance(Duration.ofSeconds(5))))
+                .isEqualTo(Outcome.RAN);
+        time.advance(Duration.ofSeconds(60));
+        assertThat(job.untilDone(slot, Duration.ZERO, lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
+
+        assertThat(calls("report", "succeeded")).isEqualTo(1);
+        assertThat(calls("report", "already_done")).isEqualTo(1);
+        assertThat(calls("report", "failed")).isZero();
+        assertThat(registry.get("mortise.lock.hold").timer().count()).isEqualTo(1);
+        assertThat(registry.get("mortise.job.last.success").timeGauge().value(TimeUnit.SECONDS))
+                .isEqualTo(slot.getEpochSecond() + 5);
+    }
+
+    @Test
+    void theNumberOfJobTagsIsBounded() throws Exception {
+        LockClient locks = client(new LockMetrics());
+        for (int i = 0; i < 150; i++) {
+            assertThat(locks.lock("user-" + i).tryRunAtMostEvery(Duration.ofHours(1), lease -> {}))
+                    .isTrue();
+        }
+        assertThat(calls("(other)", "succeeded")).isEqualTo(50);
+    }
+
+    @Test
+    void readersAreHeldLeasesAndHelperLocksAreNot() throws Exception {
+        SharedLock shared = client(new LockMetrics()).shared("catalog");
+        shared.write(writer -> {
+            assertThat(held()).isEqualTo(1);
+            shared.read(reader -> assertThat(held()).isEqualTo(2));
+            assertThat(held()).isEqualTo(1);
+        });
+        assertThat(held()).isZero();
+    }
+
+    @Test
+    void theLeaderGaugeFollowsTheTerm() {
+        LockMetrics metrics = new LockMetrics();
+        metrics.bindTo(registry);
+        try (LockClient locks =
+                LockClient.builder(new InMemoryBackend()).listener(metrics).build()) {
+            try (Election election = locks.lock("boss").elect(lease -> {}, lease -> {})) {
+                awaitLeader(1);
+            }
+            awaitLeader(0);
+        }
+    }
+
+    private void awaitLeader(double value) {
+        await().ignoreExceptions()
+                .until(() -> registry.get("mortise.leader")
+                                .tag("name", "boss")
+                                .gauge()
+                                .value()
+                        == value);
     }
 }

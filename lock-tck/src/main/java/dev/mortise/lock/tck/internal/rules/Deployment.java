@@ -15,6 +15,7 @@ import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Deployment {
     /** The trailing dot excludes the engine's own logger, which reports on leases and not on the deployment. */
-    private static final String BACKEND_LOGGERS = "dev.mortise.lock.";
+    private static final Pattern BACKEND_LOGGERS = Pattern.compile("dev\\.mortise\\.lock\\.(?!leases|election).*");
 
     private static final int MAX_WARNINGS = 100;
 
@@ -89,7 +90,9 @@ public final class Deployment {
             int level = record.getLevel().intValue();
             // Mortise's backends log at INFO when they lack permission for a check. Other backends' logger names are
             // unknown.
-            boolean relevant = String.valueOf(record.getLoggerName()).startsWith(BACKEND_LOGGERS)
+            boolean relevant = BACKEND_LOGGERS
+                            .matcher(String.valueOf(record.getLoggerName()))
+                            .matches()
                     ? level >= Level.INFO.intValue()
                     : level >= Level.WARNING.intValue()
                             && Thread.currentThread().equals(connecting);

@@ -79,6 +79,11 @@ public class ForwardingBackend implements LockBackend {
     }
 
     @Override
+    public Optional<Holder> quarantined(String name) {
+        return target.quarantined(name);
+    }
+
+    @Override
     public void close() {
         target.close();
     }

@@ -26,8 +26,11 @@ final class RevokeTrials {
         if (lease.isEmpty()) {
             throw new Trial.Untestable("holder() does not report the lease");
         }
-        List<Parallel.Task> cases =
-                List.of(() -> pausedHolder(trial, true), () -> pausedHolder(trial, false), () -> runningHolder(trial));
+        List<Parallel.Task> cases = List.of(
+                () -> pausedHolder(trial, true),
+                () -> pausedHolder(trial, false),
+                () -> runningHolder(trial),
+                () -> fixedHold(trial));
         Parallel.run(cases);
         return cases.size();
     }
@@ -68,6 +71,20 @@ final class RevokeTrials {
         LockBackend next = trial.connect();
         LockClient breaker = trial.client(trial.connect(), trial.longLease());
         Lease lease = trial.hold(trial.client(trial.connect(), trial.shortLease()));
+        String owner = next.holder(lease.name()).map(Holder::owner).orElse("tck~gone");
+        Duration freeIn = revoke(breaker, lease.name(), owner, lease::isHeld);
+        next.release(follow(trial, next, lease.name(), freeIn, lease::isHeld).claim());
+    }
+
+    /** The holder never renews, so it does not learn of the revocation, and the wait is shortened to its remaining time. */
+    private static void fixedHold(Trial trial) throws InterruptedException {
+        LockBackend next = trial.connect();
+        LockClient breaker = trial.client(trial.connect(), trial.longLease());
+        Lease lease = trial.client(trial.connect(), trial.shortLease())
+                .lock(trial.newName())
+                .withoutRenewal()
+                .acquire();
+        Trial.sleepUntil(System.nanoTime() + lease.remaining().toNanos() / 2);
         String owner = next.holder(lease.name()).map(Holder::owner).orElse("tck~gone");
         Duration freeIn = revoke(breaker, lease.name(), owner, lease::isHeld);
         next.release(follow(trial, next, lease.name(), freeIn, lease::isHeld).claim());

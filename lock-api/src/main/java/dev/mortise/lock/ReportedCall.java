@@ -1,0 +1,58 @@
+package dev.mortise.lock;
+
+import dev.mortise.lock.internal.Nanos;
+import java.util.Optional;
+
+/** Reports one call of a recipe to the listeners as one acquire, however many locks it tries. Not thread-safe. */
+final class ReportedCall {
+    private final Engine engine;
+    private final EngineContext context;
+    private final String name;
+    private final long start;
+
+    ReportedCall(Engine engine, String name) {
+        this.engine = engine;
+        this.context = engine.context();
+        this.name = name;
+        start = context.now();
+    }
+
+    /** Reports the lease, the refusal or the failure. */
+    Optional<Lease> acquire(Patience.Requests<Optional<Lease>> steps) throws InterruptedException {
+        Optional<Lease> lease = reportingFailure(steps);
+        lease.ifPresentOrElse(this::acquired, this::refused);
+        return lease;
+    }
+
+    <T> T reportingFailure(Patience.Requests<T> steps) throws InterruptedException {
+        try {
+            return steps.send();
+        } catch (InterruptedException | RuntimeException e) {
+            context.events().waited(name, "", context.now() - start, e);
+            throw e;
+        }
+    }
+
+    void acquired(Lease lease) {
+        long acquiredAt = context.now();
+        if (lease.control() instanceof DerivedLease derived) {
+            publish(
+                    LockEvent.Kind.ACQUIRED,
+                    lease.name(),
+                    lease.token(),
+                    acquiredAt - start,
+                    Nanos.of(lease.remaining()));
+            derived.onEnd(kind -> publish(kind, derived.name(), derived.token(), context.now() - acquiredAt, 0));
+        } else {
+            engine.report(lease, acquiredAt - start);
+        }
+    }
+
+    void refused() {
+        context.events().waited(name, "", context.now() - start, null);
+    }
+
+    private void publish(LockEvent.Kind kind, String lock, long token, long took, long remaining) {
+        context.events().publish(kind, lock, "", token, took, remaining, null);
+    }
+}

@@ -1,0 +1,68 @@
+package dev.mortise.lock;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Interrupts the waits of the recipes, with real threads. */
+class RecipeInterruptTest {
+    private static final Duration LONG = Duration.ofMinutes(5);
+
+    private final InMemoryBackend store = new InMemoryBackend();
+    private final BlockingQueue<LockEvent> events = new LinkedBlockingQueue<>();
+    private final LockClient rival = LockClient.builder(store).build();
+    private final LockClient client =
+            LockClient.builder(store).listener(events::add).build();
+
+    @AfterEach
+    void close() {
+        client.close();
+        rival.close();
+    }
+
+    /** Interrupts the call once it has tried this lock. */
+    private void interruptAt(String lock, Callable<?> call) throws InterruptedException {
+        FutureTask<?> task = new FutureTask<>(call);
+        Thread thread = new Thread(task);
+        thread.start();
+        while (!events.take().name().startsWith(lock)) {
+            assertThat(task).isNotDone();
+        }
+        thread.interrupt();
+        assertThatThrownBy(task::get).hasCauseInstanceOf(InterruptedException.class);
+    }
+
+    @Test
+    void anInterruptedWaitLeavesNoLockBehind() throws Exception {
+        Lease permit = rival.permits("p", 2).acquire();
+        interruptAt("p#wait", () -> client.permits("p", 2).tryAcquire(2, LONG));
+        Lease reader = rival.shared("s").tryAcquireRead(LONG).orElseThrow();
+        interruptAt("s#shared#permit", () -> client.shared("s").tryAcquireWrite(LONG));
+        Lease work = rival.lock("e#once").acquire();
+        interruptAt("e#once", () -> client.once("e", LONG).run(LONG, lease -> {}));
+        List.of(permit, reader, work).forEach(Lease::close);
+
+        await().until(() -> rival.holders("", 100).isEmpty());
+    }
+
+    @Test
+    void anInterruptedCancelLeavesTheReservationToItsUser() throws Exception {
+        Reservation seat = rival.lock("seat").tryReserve(LONG).orElseThrow();
+        Reservation.Result result = seat.complete(leases -> {
+            interruptAt(
+                    "#reservation",
+                    () -> client.reservation(seat.id()).withPatience(LONG).cancel());
+            leases.ensureHeld();
+        });
+        assertThat(result).isEqualTo(Reservation.Result.DONE);
+    }
+}
