@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
@@ -20,8 +21,11 @@ import java.util.Base64;
 record Ticket(String name, String owner, long token, Duration lease) {
     private static final String VERSION = "m1.";
 
+    /** More than the longest name and owner need. */
+    private static final int LONGEST = 1024;
+
     static Ticket parse(String text) {
-        if (!text.startsWith(VERSION)) {
+        if (!Inputs.limited("ticket", text, LONGEST).startsWith(VERSION)) {
             throw new IllegalArgumentException("ticket is of an unknown version; expected the prefix " + VERSION);
         }
         try (DataInputStream in = new DataInputStream(

@@ -25,9 +25,12 @@ import java.util.regex.Pattern;
  */
 final class PemFile {
     private static final Pattern CERTIFICATE =
-            Pattern.compile("-BEGIN[A-Z0-9 ]+CERTIFICATE-+([^-]*)-+END", Pattern.CASE_INSENSITIVE);
+            Pattern.compile("-BEGIN[A-Z0-9 ]+CERTIFICATE-++([^-]*+)-++END", Pattern.CASE_INSENSITIVE);
+
+    /** It also matches a block without an end, so that no text is searched twice. */
     private static final Pattern KEY = Pattern.compile(
-            "-+BEGIN[A-Z ]+PRIVATE KEY-+(.*?)-+END[A-Z ]+-+", Pattern.CASE_INSENSITIVE | Pattern.DOTALL);
+            "(?<!-)-++BEGIN[A-Z ]+PRIVATE KEY-++((?:[^-]++|-++(?!END))*+)(-++END[A-Z ]++-++)?",
+            Pattern.CASE_INSENSITIVE);
 
     private final String option;
     private final String file;
@@ -57,7 +60,8 @@ final class PemFile {
                 all.addAll(factory.generateCertificates(new ByteArrayInputStream(
                         KEY.matcher(text).replaceAll("").getBytes(StandardCharsets.ISO_8859_1))));
             }
-        } catch (CertificateException | IllegalArgumentException e) {
+        } catch (CertificateException | IllegalArgumentException | StackOverflowError e) {
+            // The JDK's parser recurses once for each level of nesting in the file.
             throw invalid("that holds no valid PEM certificates");
         }
         if (all.isEmpty()) {
@@ -69,7 +73,7 @@ final class PemFile {
     /** The unencrypted private key for this certificate, in PKCS #8, PKCS #1 or SEC 1 form. */
     PrivateKey privateKey(Certificate certificate) {
         Matcher block = KEY.matcher(text);
-        if (!block.find()) {
+        if (!block.find() || block.group(2) == null) {
             throw invalid("without a private key beside the certificate");
         }
         if (block.group().contains("ENCRYPTED")) {

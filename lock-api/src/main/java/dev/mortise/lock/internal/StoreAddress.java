@@ -24,7 +24,7 @@ public final class StoreAddress {
     private static final String FILE = "-file";
     private static final Set<String> LOGIN = Set.of("user", "password");
     private static final Set<String> ALSO_OF_H2 = Set.of("user", "password", "schema");
-    private static final Pattern OPTION_IN_PATH = Pattern.compile("[;&] *[\\w.-]+ *=[^@]*$");
+    private static final Pattern OPTION_IN_PATH = Pattern.compile("[;&] *[\\w.-]+ *=");
 
     /** Other drivers have URLs of their own syntax, which stay untouched. */
     private static final Set<String> OWN_JDBC =
@@ -161,7 +161,8 @@ public final class StoreAddress {
     /** An option behind a wrong separator would become part of the path, and so name another store. */
     private static void requireSeparators(UriText uri, Set<String> known) {
         uri.requireSecretsInPlace();
-        boolean inPath = OPTION_IN_PATH.matcher(uri.baseWithoutPassword()).find() && !isExistingSqliteFile(uri);
+        String afterLogin = uri.base().substring(uri.base().lastIndexOf('@') + 1);
+        boolean inPath = OPTION_IN_PATH.matcher(afterLogin).find() && !isExistingSqliteFile(uri);
         boolean inSettings = known.stream()
                 .anyMatch(name -> uri.settings().contains("?" + name + "=")
                         || (!ALSO_OF_H2.contains(name) && uri.settings().contains(";" + name + "=")));

@@ -105,10 +105,11 @@ public class StoreFailure extends Exception {
 
     /** The exception for the caller of {@code operation}. Its cause is the client library's error, if there is one. */
     public LockStoreException toException(String store, String operation) {
-        String tried = operation + ": " + getMessage();
+        String tried = Inputs.brief(operation + ": " + getMessage()).replace('\n', ' ');
+        String remedy = Inputs.brief(advice);
         Throwable cause = getCause() == null ? this : getCause();
         return isTransient()
-                ? LockStoreException.transientFailure(store, tried, advice, mayHaveTakenEffect, cause)
-                : LockStoreException.permanentFailure(store, tried, advice, mayHaveTakenEffect, cause);
+                ? LockStoreException.transientFailure(store, tried, remedy, mayHaveTakenEffect, cause)
+                : LockStoreException.permanentFailure(store, tried, remedy, mayHaveTakenEffect, cause);
     }
 }

@@ -1,6 +1,5 @@
 package dev.mortise.lock.internal;
 
-import dev.mortise.lock.spi.Claim;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -8,8 +7,6 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.nio.file.InvalidPathException;
-import java.nio.file.Path;
 import java.util.List;
 
 /**
@@ -25,8 +22,8 @@ public final class TextFile {
      *
      * @param otherwise the encoding of a file that is not UTF-16
      */
-    static String read(String option, String file, Charset otherwise) {
-        try (InputStream in = Files.newInputStream(Path.of(UriText.strip(file)))) {
+    public static String read(String option, String file, Charset otherwise) {
+        try (InputStream in = Files.newInputStream(Inputs.path(UriText.strip(file)))) {
             byte[] bytes = in.readNBytes(MAX_BYTES + 1);
             if (bytes.length > MAX_BYTES) {
                 throw invalid(option, "of more than 4 MiB", file);
@@ -38,7 +35,7 @@ public final class TextFile {
             return text.startsWith("\ufeff") ? text.substring(1) : text;
         } catch (CharacterCodingException e) {
             throw invalid(option, "in an unknown encoding (save it as UTF-8)", file);
-        } catch (IOException | InvalidPathException e) {
+        } catch (IOException e) {
             throw invalid(option, "that cannot be read (" + e.getClass().getSimpleName() + ")", file);
         }
     }
@@ -48,6 +45,7 @@ public final class TextFile {
         List<String> lines = read(option, file, StandardCharsets.UTF_8)
                 .lines()
                 .filter(line -> !line.isBlank())
+                .limit(2)
                 .toList();
         if (lines.size() != 1) {
             throw invalid(
@@ -55,7 +53,7 @@ public final class TextFile {
                     (lines.isEmpty() ? "that is empty" : "with several lines") + " (it must hold the password alone)",
                     file);
         }
-        return lines.get(0);
+        return Inputs.limited("the password in option " + option, lines.get(0));
     }
 
     private static Charset encoding(byte[] bytes, Charset otherwise) {
@@ -70,7 +68,6 @@ public final class TextFile {
     }
 
     static IllegalArgumentException invalid(String option, String what, String file) {
-        return new IllegalArgumentException(
-                "option " + option + " names a file " + what + ": " + Claim.printable(file));
+        return new IllegalArgumentException("option " + option + " names a file " + what + ": " + Inputs.shown(file));
     }
 }

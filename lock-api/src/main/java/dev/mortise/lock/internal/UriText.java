@@ -19,8 +19,6 @@ import java.util.stream.Collectors;
  * It may hold secrets. Immutable.
  */
 public final class UriText {
-    private static final Pattern SPACE_AROUND =
-            Pattern.compile("^[\\s\\p{Z}\\u200b\\ufeff]+|[\\s\\p{Z}\\u200b\\ufeff]+\\z");
     private static final Pattern SCHEME = Pattern.compile("(?i)^((?:jdbc:)?[a-z][a-z0-9+.-]*):");
     private static final Pattern SECRET_NAME = Pattern.compile("(?i)pass|pwd|secret|token$");
     private static final Pattern SECRET_VALUE =
@@ -37,13 +35,16 @@ public final class UriText {
     private final String settings;
 
     private UriText(String base, List<String> pairs, String settings) {
+        if (pairs.size() > Inputs.MOST) {
+            throw invalid("it has more than " + Inputs.MOST + " options");
+        }
         this.base = base;
         this.pairs = List.copyOf(pairs);
         this.settings = settings;
     }
 
     public static UriText of(String uri) {
-        String text = strip(Objects.requireNonNull(uri, "uri"));
+        String text = strip(Inputs.limited("uri", Objects.requireNonNull(uri, "uri")));
         int semicolon = schemeOf(text).equals("jdbc:h2") ? text.indexOf(';') : -1;
         String[] parts = (semicolon < 0 ? text : text.substring(0, semicolon)).split("\\?", 2);
         List<String> pairs = parts.length == 1 || parts[1].isEmpty() ? List.of() : List.of(parts[1].split("&", -1));
@@ -52,7 +53,19 @@ public final class UriText {
 
     /** Removes surrounding white space, including the invisible kinds that copying and editors add. */
     public static String strip(String text) {
-        return SPACE_AROUND.matcher(text).replaceAll("");
+        int start = 0;
+        int end = text.length();
+        while (start < end && isSpace(text.charAt(start))) {
+            start++;
+        }
+        while (start < end && isSpace(text.charAt(end - 1))) {
+            end--;
+        }
+        return text.substring(start, end);
+    }
+
+    private static boolean isSpace(char c) {
+        return Character.isSpaceChar(c) || (c >= '\t' && c <= '\r') || c == '\u200b' || c == '\ufeff';
     }
 
     /** Whether an option of this name, ours or a driver's, holds a secret. */
@@ -95,7 +108,7 @@ public final class UriText {
                 .distinct()
                 .toList();
         if (values.size() > 1) {
-            throw invalid("option " + name + " is given twice");
+            throw invalid("option " + Inputs.shown(name) + " is given twice");
         }
         return values.stream().findFirst();
     }
@@ -151,7 +164,7 @@ public final class UriText {
         return new UriText(baseWithoutPassword().replace("//@", "//"), pairs, open).without(UriText::isSecret);
     }
 
-    String baseWithoutPassword() {
+    private String baseWithoutPassword() {
         return USER_INFO.matcher(base).replaceFirst("$1@");
     }
 

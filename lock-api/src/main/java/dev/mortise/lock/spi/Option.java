@@ -1,6 +1,7 @@
 package dev.mortise.lock.spi;
 
 import dev.mortise.lock.internal.Durations;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import java.time.Duration;
 import java.util.List;
@@ -116,15 +117,16 @@ public final class Option<T> {
     /**
      * Parses a value of this option.
      *
-     * @throws IllegalArgumentException if the text is invalid; the message names the option, its type and, unless it is
+     * @throws IllegalArgumentException if the text is invalid or has more than 65,536 characters; the message names the option, its type and, unless it is
      *     a secret, the text
      */
     public T parse(String text) {
+        Inputs.limited("option " + name, text);
         T value = parser.parse(secret || type.equals("text") ? text : UriText.strip(text));
         if (value == null) {
             throw new IllegalArgumentException("option " + name + " must be "
                     + (type.equals("duration") ? "a duration such as 500ms, 30s or 5m" : type)
-                    + (secret ? "" : ": " + Claim.printable(text)));
+                    + (secret ? "" : ": " + Inputs.shown(text)));
         }
         return value;
     }

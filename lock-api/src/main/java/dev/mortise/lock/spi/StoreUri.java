@@ -1,5 +1,6 @@
 package dev.mortise.lock.spi;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
@@ -23,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * Immutable.
  *
  * <p>User, password, path and options are percent-encoded UTF-8. Any of the characters {@code % @ : / ? # & = ,} must
- * be encoded where it is not meant as a separator. An error message names the character to encode, and never shows the
+ * be encoded where it is not meant as a separator, except a colon in the password. An error message names the character to encode, and never shows the
  * value. {@link java.net.URI} is not used, because it supports neither host lists nor underscores in host names, and
  * its exceptions contain the password.
  *
@@ -31,8 +32,13 @@ import org.jspecify.annotations.Nullable;
  * {@code jdbc:sqlite}, and its options come only from the map.
  */
 public final class StoreUri {
-    private static final Pattern SCHEME = Pattern.compile("[a-z][a-z0-9+.-]*");
+    private static final Pattern SCHEME = Pattern.compile("[a-z][a-z0-9+.-]{0,99}");
     private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._-]+|\\[[0-9A-Fa-f:.]+(%25[A-Za-z0-9._-]+)?]");
+
+    private static final int LONGEST_OPTION_NAME = 200;
+
+    /** Enough to show the servers of a cluster in full. */
+    private static final int LONGEST_SHOWN = 512;
 
     private static final String HEX = "0123456789abcdef";
 
@@ -98,7 +104,7 @@ public final class StoreUri {
      * @throws IllegalArgumentException if the URI is invalid, or an option is given twice; the message shows no secret
      */
     public static StoreUri parse(String uri, Map<String, String> more) {
-        uri = UriText.strip(Objects.requireNonNull(uri, "uri"));
+        uri = UriText.strip(Inputs.limited("uri", Objects.requireNonNull(uri, "uri")));
         int colon = uri.indexOf(':');
         String scheme = colon < 0 ? "" : uri.substring(0, colon).toLowerCase(Locale.ROOT);
         if (!SCHEME.matcher(scheme).matches()) {
@@ -123,7 +129,7 @@ public final class StoreUri {
         }
         String rest = uri.substring(colon + 3);
         if (rest.indexOf('#') >= 0) {
-            throw encode('#');
+            throw bad("in user, password, path and options, " + must('#'));
         }
         int authorityEnd = firstOf(rest, "/?");
         String authority = rest.substring(0, authorityEnd);
@@ -135,9 +141,6 @@ public final class StoreUri {
         if (at >= 0) {
             String userInfo = authority.substring(0, at);
             int split = userInfo.indexOf(':');
-            if (userInfo.indexOf(':', split + 1) >= 0) {
-                throw encode(':');
-            }
             String uriUser = decode(split < 0 ? userInfo : userInfo.substring(0, split), "user");
             if (!uriUser.isEmpty()) {
                 user = once(user, uriUser, "user");
@@ -162,7 +165,7 @@ public final class StoreUri {
                 // A name after a password may be the rest of that password, so errors do not show it.
                 String value = decode(
                         UriText.isSecret(name) ? written : UriText.strip(written),
-                        afterSecret ? "options" : "option " + Claim.printable(name));
+                        afterSecret ? "options" : "option " + Inputs.shown(name));
                 afterSecret |= UriText.isSecret(name);
                 switch (name) {
                     case "user" -> user = once(user, value, name);
@@ -182,6 +185,9 @@ public final class StoreUri {
         for (String written : text.split(",", -1)) {
             String part = UriText.strip(written);
             int number = hosts.size() + 1;
+            if (number > Inputs.MOST) {
+                throw bad("it has more than " + Inputs.MOST + " hosts");
+            }
             int bracket = part.indexOf(']');
             int colon = part.indexOf(':', Math.max(bracket, 0));
             String name = colon < 0 ? part : part.substring(0, colon);
@@ -254,8 +260,12 @@ public final class StoreUri {
     }
 
     private static void put(Map<String, String> options, String name, String value) {
-        if (options.putIfAbsent(name, value) != null) {
-            throw bad("option " + Claim.printable(name) + " is given twice");
+        Inputs.limited("an option's name", name, LONGEST_OPTION_NAME);
+        if (options.size() == Inputs.MOST) {
+            throw bad("it has more than " + Inputs.MOST + " options");
+        }
+        if (options.putIfAbsent(name, Inputs.limited("option " + Inputs.shown(name), value)) != null) {
+            throw bad("option " + Inputs.shown(name) + " is given twice");
         }
     }
 
@@ -268,10 +278,6 @@ public final class StoreUri {
 
     private static String must(char c) {
         return "the character " + c + " must be written " + String.format("%%%02X", (int) c);
-    }
-
-    private static IllegalArgumentException encode(char c) {
-        return bad("in user, password, path and options, " + must(c));
     }
 
     private static IllegalArgumentException bad(String why) {
@@ -346,10 +352,14 @@ public final class StoreUri {
 
     /**
      * Returns the URI without user, password and options, for messages. A JDBC URL ends before its first {@code ?} or
-     * {@code ;}.
+     * {@code ;}. Control characters are escaped, and a text of more than 512 characters loses its middle.
      */
     @Override
     public String toString() {
+        return Inputs.shortened(Claim.printable(address()), LONGEST_SHOWN);
+    }
+
+    private String address() {
         if (scheme.startsWith("jdbc:")) {
             String shown = verbatim.substring(0, firstOf(verbatim, "?;"));
             if (scheme.equals("jdbc:sqlite")) {

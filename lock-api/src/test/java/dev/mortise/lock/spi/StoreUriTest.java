@@ -142,7 +142,7 @@ class StoreUriTest {
 
     private static Set<String> messages() {
         Set<String> messages = new TreeSet<>();
-        for (String password : List.of("#", ":", "@", "/", "%", "%FF")) {
+        for (String password : List.of("#", "@", "/", "%", "%FF")) {
             IllegalArgumentException e = catchThrowableOfType(
                     IllegalArgumentException.class, () -> parse("redis://u:" + password + "@host:6379/0"));
             messages.add(e.getMessage());

@@ -1,5 +1,6 @@
 package dev.mortise.lock.cli;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.tck.ProtectedResource;
 import java.io.IOException;
@@ -76,7 +77,7 @@ final class FenceSpace implements AutoCloseable {
                     "--fence must be the JDBC URL of a database in which JdbcFence works: jdbc:postgresql:, jdbc:mariadb:,"
                             + " jdbc:mysql:, jdbc:h2: or jdbc:sqlite:");
         }
-        if (url.matches("(?is).*(password|pwd=|//[^/?]*:[^/]*@).*")) {
+        if (url.matches("(?is).*(password|pwd=|//[^/?:]*+:[^/]*@).*")) {
             throw new Failure(
                     Failure.USAGE,
                     "the --fence URL contains a password, which all users of this machine can see; move it to"
@@ -163,7 +164,7 @@ final class FenceSpace implements AutoCloseable {
     }
 
     private Path file(String suffix) {
-        return Path.of(values.getProperty("url").substring("jdbc:sqlite:".length()) + "-" + name + suffix);
+        return Inputs.path(values.getProperty("url").substring("jdbc:sqlite:".length()) + "-" + name + suffix);
     }
 
     /** Returns a connection that resolves unqualified table names in this namespace. */

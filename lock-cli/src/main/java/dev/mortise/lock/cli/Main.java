@@ -1,6 +1,7 @@
 package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.jdbc.JdbcLocks;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.spi.Option;
@@ -18,6 +19,7 @@ import picocli.CommandLine.ParseResult;
 
 /** The entry point of {@code mortise}. */
 final class Main {
+    private static final int MOST_ARGUMENTS = 2000;
 
     private Main() {}
 
@@ -37,12 +39,20 @@ final class Main {
         } catch (LockStoreException e) {
             return failed(Failure.UNAVAILABLE, e, e.getMessage());
         } catch (RuntimeException | LinkageError | OutOfMemoryError e) {
+            if (e instanceof LinkageError && Inputs.isWorkingDirectoryGarbled()) {
+                // Some classes of the JDK cannot be initialized there.
+                return failed(
+                        Failure.USAGE,
+                        e,
+                        "the name of the working directory cannot be read in this locale; set LC_ALL to a UTF-8 locale,"
+                                + " such as C.UTF-8, or change the directory");
+            }
             return failed(Failure.INTERNAL, e, "internal error: " + e + "; set MORTISE_DEBUG=1 for a stack trace");
         }
     }
 
     private static int failed(int code, Throwable e, @Nullable String message) {
-        Text.complain(message == null ? e.toString() : message);
+        Text.complain(Inputs.brief(message == null ? e.toString() : message));
         if ("1".equals(System.getenv("MORTISE_DEBUG"))) {
             e.printStackTrace();
         }
@@ -53,6 +63,10 @@ final class Main {
         // Arguments after -- belong to the command, so picocli must not see them.
         int dashes = arguments.indexOfDashes();
         int end = dashes < 0 ? arguments.count() : dashes;
+        if (end > MOST_ARGUMENTS) {
+            throw new Failure(
+                    Failure.USAGE, "more than " + MOST_ARGUMENTS + " arguments; put -- before the command to run");
+        }
         CommandSpec spec = Commands.mortise();
         CommandLine line = new CommandLine(spec)
                 // A name may start with @.

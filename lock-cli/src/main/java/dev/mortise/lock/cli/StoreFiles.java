@@ -1,5 +1,6 @@
 package dev.mortise.lock.cli;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
@@ -24,7 +25,7 @@ final class StoreFiles {
         Path folder;
         // The XDG specification says to ignore a relative path.
         if (state != null && state.startsWith("/")) {
-            folder = Path.of(state, "mortise");
+            folder = Inputs.path(state).resolve("mortise");
         } else {
             String home = Environment.variable("HOME");
             if (home == null || !home.startsWith("/")) {
@@ -33,7 +34,7 @@ final class StoreFiles {
                         "no folder for the default store: HOME is not set; set it or XDG_STATE_HOME, or name a store with"
                                 + " --store");
             }
-            folder = Path.of(home, ".local", "state", "mortise");
+            folder = Inputs.path(home).resolve(".local/state/mortise");
         }
         if (folder.toString().indexOf('?') >= 0) {
             throw new Failure(
@@ -67,7 +68,7 @@ final class StoreFiles {
         for (Pattern pattern : List.of(SQLITE, RELATIVE_H2)) {
             Matcher file = pattern.matcher(uri.base());
             if (file.matches()) {
-                result = uri.withBase(file.group(1) + Path.of(file.group(2)).toAbsolutePath());
+                result = uri.withBase(file.group(1) + Inputs.path(file.group(2)).toAbsolutePath());
             }
         }
         for (String name : uri.names()) {
@@ -75,7 +76,7 @@ final class StoreFiles {
                     ? uri.get(name).orElse("")
                     : "";
             if (!path.isEmpty()) {
-                result = result.with(name, Path.of(path).toAbsolutePath().toString());
+                result = result.with(name, Inputs.path(path).toAbsolutePath().toString());
             }
         }
         return result;
@@ -85,7 +86,7 @@ final class StoreFiles {
     static String existing(String uri) throws Failure {
         UriText text = UriText.of(uri);
         Matcher file = SQLITE.matcher(text.base());
-        if (file.matches() && Files.notExists(Path.of(file.group(2)))) {
+        if (file.matches() && Files.notExists(Inputs.path(file.group(2)))) {
             throw new Failure(
                     Failure.UNAVAILABLE,
                     "the store " + Text.quoted(file.group(2))

@@ -1,6 +1,7 @@
 package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.TextFile;
 import dev.mortise.lock.tck.TckRun;
 import java.io.IOException;
@@ -31,7 +32,7 @@ final class Tck implements SignalHandler {
 
     Tck(Store store, ParseResult parsed) throws Failure {
         this.store = store;
-        folder = Path.of(parsed.matchedOptionValue("--report", "mortise-tck"));
+        folder = Inputs.path(parsed.matchedOptionValue("--report", "mortise-tck"));
         run = TckRun.of(store.uri, store.options)
                 .seed(number(parsed, "--seed", Long.MIN_VALUE, Long.MAX_VALUE, 1))
                 .scenarios((int) number(parsed, "--scenarios", 0, 1_000_000, 120))
@@ -47,6 +48,9 @@ final class Tck implements SignalHandler {
             run.replay(replay);
         }
         fence = parsed.matchedOptionValue("--fence", null);
+        if (fence != null) {
+            Inputs.limited("--fence", fence);
+        }
         if (fence != null && parsed.hasMatchedOption("--no-processes")) {
             throw new Failure(
                     Failure.USAGE, "--fence needs client processes, so it cannot be combined with --no-processes");
@@ -77,7 +81,7 @@ final class Tck implements SignalHandler {
         throw new Failure(
                 Failure.USAGE,
                 option + " must be a whole number" + (least == 0 ? " from 0 to " + most : "") + ", not "
-                        + Text.quoted(text));
+                        + Text.quoted(Inputs.shown(text)));
     }
 
     int call() throws Failure {

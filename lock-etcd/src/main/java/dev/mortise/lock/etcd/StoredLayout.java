@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.KeyRange;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.Optional;
@@ -50,7 +51,7 @@ final class StoredLayout implements KeyRange {
         if (!PREFIXES.matcher(prefix).matches() || prefix.endsWith("/") || prefix.contains("//")) {
             throw new IllegalArgumentException(
                     "option prefix must be 1 to 64 letters, digits and . _ : / - , without // and no / at the end: "
-                            + encode(prefix));
+                            + Inputs.shown(encode(prefix)));
         }
         return prefix;
     }

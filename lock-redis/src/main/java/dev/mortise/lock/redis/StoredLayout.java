@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.NameEncoding;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -36,7 +37,7 @@ final class StoredLayout {
     static String requirePrefix(String prefix) {
         if (!PREFIXES.matcher(prefix).matches()) {
             throw new IllegalArgumentException(
-                    "option prefix must be 1 to 64 letters, digits and . _ : / - : " + encode(prefix));
+                    "option prefix must be 1 to 64 letters, digits and . _ : / - : " + Inputs.shown(encode(prefix)));
         }
         return prefix;
     }

@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.tck.internal.model.Clock;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
@@ -121,15 +121,16 @@ public final class TckRun {
      * @throws IllegalArgumentException if the argument is neither a script nor a title
      */
     public TckRun replay(String script) {
+        Inputs.limited("replay", script);
         try {
             if (!Scenario.named(script).isPlayable()) {
                 throw new IllegalArgumentException();
             }
         } catch (IllegalArgumentException | IndexOutOfBoundsException e) {
+            // The cause is dropped, because it quotes a whole word of the script.
             throw new IllegalArgumentException(
                     "replay must be a script, such as \"acquire 0 a; release 0 a\", or the title of a fixed scenario, not "
-                            + Claim.printable(script),
-                    e);
+                            + Inputs.shown(script));
         }
         this.replay = script;
         return this;

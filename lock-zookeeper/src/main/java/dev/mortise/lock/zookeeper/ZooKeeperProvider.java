@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
@@ -99,11 +100,12 @@ public final class ZooKeeperProvider implements BackendProvider {
         try {
             PathUtils.validatePath(chroot);
         } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException(
-                    "the path of the uri is not a valid ZooKeeper path: " + e.getMessage(), e);
+            // The cause is dropped, because it quotes the whole path.
+            throw new IllegalArgumentException("the path of the uri is not a valid ZooKeeper path: "
+                    + Inputs.shown(String.valueOf(e.getMessage())));
         }
         if (chroot.equals("/zookeeper") || chroot.startsWith("/zookeeper/")) {
-            throw new IllegalArgumentException("the path of the uri is reserved by ZooKeeper: " + chroot);
+            throw new IllegalArgumentException("the path of the uri is reserved by ZooKeeper: " + Inputs.shown(chroot));
         }
         return chroot;
     }

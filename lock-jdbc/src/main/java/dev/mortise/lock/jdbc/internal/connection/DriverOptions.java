@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
 import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.spi.Option;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
@@ -121,7 +122,7 @@ public final class DriverOptions {
 
     /** An unknown name may be the rest of a password that has an & in it. */
     private static String shown(String name, String query) {
-        return query.matches("(?is).*(pass|pwd|secret|@).*") ? "an option" : "option '" + name + "'";
+        return query.matches("(?is).*(pass|pwd|secret|@).*") ? "an option" : "option '" + Inputs.shown(name) + "'";
     }
 
     private static String decode(String shown, String value) {

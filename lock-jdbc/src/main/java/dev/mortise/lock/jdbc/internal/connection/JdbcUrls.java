@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
@@ -20,7 +21,7 @@ public final class JdbcUrls {
     public static UriText checked(StoreUri uri, String form) {
         UriText url = UriText.of(uri.verbatim());
         url.requireSecretsInPlace();
-        if (url.base().matches("(?s).*;.*=.*")) {
+        if (url.base().matches("(?s)[^;]*+;[^=]*+=.*")) {
             throw new IllegalArgumentException("the JDBC URL has an option after a semicolon; expected " + form);
         }
         Matcher authority = HOSTS.matcher(url.base());
@@ -29,6 +30,9 @@ public final class JdbcUrls {
         }
         List<String> hosts =
                 Stream.of(authority.group(2).split(",", -1)).map(UriText::strip).toList();
+        if (hosts.size() > Inputs.MOST) {
+            throw new IllegalArgumentException("the JDBC URL has more than " + Inputs.MOST + " hosts");
+        }
         if (!hosts.stream().allMatch(HOST.asMatchPredicate())) {
             throw new IllegalArgumentException("the JDBC URL cannot be read at a host or port; expected " + form
                     + ", with a login in the options user and password");

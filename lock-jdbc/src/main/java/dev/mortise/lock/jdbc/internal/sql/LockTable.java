@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
-import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
 
@@ -23,7 +23,7 @@ public record LockTable(String name, boolean create) {
         if (!name.matches("[A-Za-z_]\\w{0,62}")) {
             throw new IllegalArgumentException(
                     "option table must be 1 to 63 letters, digits and underscores, not starting"
-                            + " with a digit, and without a schema or database: " + Claim.printable(name));
+                            + " with a digit, and without a schema or database: " + Inputs.shown(name));
         }
     }
 

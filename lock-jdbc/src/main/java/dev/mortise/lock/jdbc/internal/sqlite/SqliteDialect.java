@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc.internal.sqlite;
 
 import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
 
+import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.jdbc.internal.connection.DriverOptions;
 import dev.mortise.lock.jdbc.internal.connection.Drivers;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
@@ -96,11 +97,12 @@ public final class SqliteDialect implements Dialect {
         query = question < 0 ? "" : rest.substring(question + 1);
         if (name.isEmpty() || name.startsWith(":") || name.startsWith("file:")) {
             throw new IllegalArgumentException(
-                    "the store must be a file, given by its path as in jdbc:sqlite:/folder/file.db, not '" + name
+                    "the store must be a file, given by its path as in jdbc:sqlite:/folder/file.db, not '"
+                            + Inputs.shown(name)
                             + "': an in-memory database is not shared with other processes, and a file: URI"
                             + " can disable locking");
         }
-        file = new StoreFile(Path.of(name).toAbsolutePath(), fileSystems);
+        file = new StoreFile(Inputs.path(name).toAbsolutePath(), fileSystems);
     }
 
     @Override

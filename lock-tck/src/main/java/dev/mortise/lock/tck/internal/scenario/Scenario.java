@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.scenario;
 
+import dev.mortise.lock.internal.Inputs;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
@@ -86,7 +87,7 @@ public record Scenario(
                 }
             }
         }
-        return parse("mortise.tck.replay", text);
+        return parse("mortise.tck.replay", Inputs.limited("mortise.tck.replay", text));
     }
 
     /** Whether the scenario has steps, and all of them use valid clients and names. */

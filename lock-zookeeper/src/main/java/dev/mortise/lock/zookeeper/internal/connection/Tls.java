@@ -1,13 +1,16 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
+import dev.mortise.lock.internal.TextFile;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.File;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -25,6 +28,7 @@ import org.apache.zookeeper.util.PemReader;
 public final class Tls {
     private static final String TRUST = "zookeeper.ssl.trustStore";
     private static final String IDENTITY = "zookeeper.ssl.keyStore";
+    private static final int LONGEST_LINE = 200;
 
     private Tls() {}
 
@@ -66,7 +70,7 @@ public final class Tls {
      * which only this user can read and whose random password stays in memory.
      */
     private static void set(ZKClientConfig config, String property, String file, Pem direct, Converter converter) {
-        if (isReadable(direct)) {
+        if (isPlain(property.equals(TRUST) ? TlsOptions.TRUST : TlsOptions.IDENTITY, file) && isReadable(direct)) {
             config.setProperty(property + ".location", file);
             config.setProperty(property + ".type", "PEM");
             return;
@@ -98,10 +102,21 @@ public final class Tls {
         KeyStore read(char[] password) throws IOException, GeneralSecurityException;
     }
 
+    /** ZooKeeper's reader has no size limit, and its patterns backtrack on long lines with dashes. */
+    private static boolean isPlain(Option<String> option, String file) {
+        try {
+            return TextFile.read(option.name(), file, StandardCharsets.ISO_8859_1)
+                    .lines()
+                    .noneMatch(line -> line.length() > LONGEST_LINE && line.contains("-"));
+        } catch (IllegalArgumentException e) {
+            return false; // The conversion reports it, without quoting PEM text that was given as a path.
+        }
+    }
+
     private static boolean isReadable(Pem pem) {
         try {
             return pem.read().size() > 0;
-        } catch (IOException | GeneralSecurityException | RuntimeException e) {
+        } catch (IOException | GeneralSecurityException | RuntimeException | StackOverflowError e) {
             return false; // The message may quote the key.
         }
     }
