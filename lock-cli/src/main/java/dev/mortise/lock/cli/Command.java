@@ -42,7 +42,8 @@ final class Command {
             return;
         }
         String path = System.getenv("PATH");
-        if (name.isEmpty() || path == null) {
+        // Only the shell can search a folder whose name the JVM could not decode.
+        if (name.isEmpty() || path == null || path.indexOf('\ufffd') >= 0) {
             return;
         }
         File blocked = null;
@@ -83,6 +84,7 @@ final class Command {
         words.addAll(List.of("sh", "-c", Script.read("command.sh"), "mortise", gate, coded ? "coded" : "plain"));
         words.addAll(arguments);
         ProcessBuilder builder = new ProcessBuilder(words).inheritIO();
+        Environment.restoreLocale(builder.environment());
         builder.environment().putAll(variables);
         Process process;
         try {
