@@ -39,7 +39,6 @@ final class Store {
     private Store(String uri, Map<String, String> options, UriText inherited, boolean isDefault) {
         this.uri = uri;
         this.options = options;
-        this.inherited = inherited;
         this.isDefault = isDefault;
         Providers providers = Providers.find();
         parsed = new StoreAddress(uri, options, providers).parsed();
@@ -49,6 +48,8 @@ final class Store {
             throw new IllegalArgumentException(e.getMessage() + "; list a backend's jars in MORTISE_CLASSPATH", e);
         }
         shown = parsed.toString();
+        // This also refuses a path that the locale garbles, before a driver creates a file in the wrong place.
+        this.inherited = StoreFiles.absolute(inherited);
     }
 
     /** Uses the given URI, or else {@code MORTISE_STORE}, or else the user's default file. */
@@ -162,6 +163,6 @@ final class Store {
 
     /** The command's {@code MORTISE_STORE}: the same store, without any secret from the command line. */
     String forCommand() {
-        return StoreFiles.absolute(inherited).text();
+        return inherited.text();
     }
 }

@@ -62,6 +62,7 @@ class LocaleTest {
     @CsvSource({
         "cd \"$cafe\"; mortise run job -- true",
         "cd \"$cafe\"; mortise status job -s jdbc:sqlite:locks.db",
+        "cd \"$cafe\"; mortise list -s jdbc:h2:./locks",
         "export HOME=\"$cafe\"; mortise run job -- true",
         "mortise run job -s \"jdbc:sqlite:$cafe/locks.db\" -- true",
         "mortise run job -s \"jdbc:h2:$PWD/locks\" --password-file \"$cafe/password\" -- true",
@@ -72,6 +73,7 @@ class LocaleTest {
                 + "\"$top/archive/lib/lock-cli.jar\" \"$@\"; }; " + script);
         assertThat(run.exit()).as(run.err()).isEqualTo(Failure.USAGE);
         assertThat(run.err()).contains("in this locale", "set LC_ALL");
+        assertThat(folder).isDirectoryNotContaining("glob:**/caf*");
     }
 
     private Mortise shell(String script) throws Exception {
