@@ -117,6 +117,7 @@ final class Commands {
         return CommandSpec.create()
                 .name(verb)
                 .addPositional(positional)
+                .addOption(value("TEXT", "The name with escapes, as mortise list prints it.", Names.ESCAPED))
                 .addOption(store())
                 .addOption(option())
                 .addOption(passwordFile())
@@ -126,7 +127,8 @@ final class Commands {
     private static CommandSpec status() {
         return onStore("status", name())
                 .addOption(json())
-                .usageMessage(usage("Prints who holds the lock NAME. The result may already be out of date."));
+                .usageMessage(usage(
+                        "Prints the state and the holder of the lock NAME. The result may already be out of date."));
     }
 
     private static CommandSpec list() {
@@ -150,6 +152,7 @@ final class Commands {
 
     private static CommandSpec mark() {
         return onStore("mark", name())
+                .addOption(json())
                 .addOption(flag("Clear the mark, so that any slot can run again.", "--reset"))
                 .usageMessage(usage("Prints the last slot of the job NAME, or the end of its last interval."));
     }
@@ -169,9 +172,13 @@ final class Commands {
     private static CommandSpec stores() {
         return CommandSpec.create()
                 .name("stores")
+                .addPositional(positional("NAME", "Print the details and options of this store, such as redis."))
+                .addOption(
+                        value("LEVEL", "Only stores that suffice for these stakes: low, medium or high.", "--stakes"))
                 .addOption(json())
                 .addOption(help())
-                .usageMessage(usage("Lists the kinds of store, with their guarantees and options."));
+                .usageMessage(
+                        usage("Lists the kinds of store, with their stakes, what they survive and their features."));
     }
 
     private static CommandSpec tck() {

@@ -105,7 +105,7 @@ final class Main {
         }
         return switch (verb) {
             case "run" -> RunOptions.read(command, arguments, dashes).call();
-            case "stores" -> StoresCommand.call(command.hasMatchedOption("--json"));
+            case "stores" -> StoresCommand.call(command);
             case "init", "replace" -> administer(verb, command);
             case "completion" -> {
                 System.out.print(AutoComplete.bash("mortise", line));
@@ -123,6 +123,7 @@ final class Main {
         Store store =
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
         long rows = JdbcLocks.prune(StoreFiles.existing(store.uri), store.options, age);
+        DefaultStore.mention(store);
         System.out.println("deleted " + rows + (rows == 1 ? " row" : " rows"));
         return 0;
     }

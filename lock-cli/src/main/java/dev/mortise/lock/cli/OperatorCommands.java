@@ -1,6 +1,5 @@
 package dev.mortise.lock.cli;
 
-import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.LockClient;
@@ -9,10 +8,10 @@ import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.Option;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
@@ -35,11 +34,15 @@ final class OperatorCommands {
     static int call(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
         String verb = parsed.commandSpec().name();
         String name = name(parsed, arguments, dashes);
+        if (!name.isEmpty() || !verb.equals("list")) {
+            Claim.requireName(name);
+        }
         int limit = LIMIT.parse(parsed.matchedOptionValue(LIMIT.name(), LIMIT.fallback()));
         Store store =
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
         try (LockClient client =
                 LockClient.connect(store.isDefault ? store.uri : StoreFiles.existing(store.uri), store.options)) {
+            DefaultStore.mention(store);
             OperatorCommands commands = new OperatorCommands(client, parsed, new ReadRetries(store));
             return switch (verb) {
                 case "status" -> commands.status(name);
@@ -56,6 +59,13 @@ final class OperatorCommands {
     private static String name(ParseResult parsed, Arguments arguments, int dashes) throws Failure {
         String verb = parsed.commandSpec().name();
         String name = parsed.matchedPositionalValue(0, null);
+        String escaped = parsed.matchedOptionValue(Names.ESCAPED, null);
+        if (escaped != null) {
+            if (name != null || dashes >= 0) {
+                throw new Failure(Failure.USAGE, "two names are given; use either NAME or " + Names.ESCAPED);
+            }
+            return Names.unescape(escaped);
+        }
         if (name == null && dashes >= 0 && arguments.count() == dashes + 2) {
             return arguments.text(dashes + 1);
         }
@@ -69,46 +79,41 @@ final class OperatorCommands {
                         : "expected one lock name: mortise " + verb + " NAME");
     }
 
-    private Optional<Holder> holder(String name) {
-        return retries.read(() -> client.holder(name));
+    private @Nullable Holder holder(String name) {
+        return retries.read(() -> client.status(name)).orElse(null);
     }
 
     private int status(String name) {
-        Holder holder = holder(name).orElse(null);
+        Holder holder = holder(name);
         if (parsed.hasMatchedOption("--json")) {
-            Json.print(json(name, holder));
-        } else if (holder == null) {
-            System.out.println(Text.quoted(name) + " is free");
+            Json.print(Holders.json(name, holder));
         } else {
-            System.out.println(Text.quoted(name) + " is held by " + Text.visible(holder.owner()) + ", token "
-                    + holder.token() + ", for " + seconds(holder.rest()) + " s unless renewed");
+            System.out.println(Holders.describe(name, holder));
         }
         return 0;
     }
 
     private int list(String prefix, int limit) {
         Map<String, Holder> found = retries.read(() -> client.holders(prefix, limit + 1));
-        List<Map.Entry<String, Holder>> shown =
-                found.entrySet().stream().limit(limit).toList();
+        Stream<Map.Entry<String, Holder>> shown = found.entrySet().stream().limit(limit);
         if (parsed.hasMatchedOption("--json")) {
-            JsonArray locks = new JsonArray();
-            shown.forEach(lock -> locks.add(json(lock.getKey(), lock.getValue())));
-            Json.print(locks);
-        } else if (!shown.isEmpty()) {
-            int width = shown.stream()
-                    .mapToInt(lock -> lock.getValue().owner().length())
+            Json.print(shown.map(lock -> Holders.json(lock.getKey(), lock.getValue())));
+        } else if (!found.isEmpty()) {
+            int width = found.values().stream()
+                    .limit(limit)
+                    .mapToInt(holder -> holder.owner().length())
                     .reduce("OWNER".length(), Math::max);
-            String row = "%19s  %10s  %-" + width + "s  %s%n";
-            System.out.printf(row, "TOKEN", "REMAINING", "OWNER", "NAME");
-            for (Map.Entry<String, Holder> lock : shown) {
+            String row = "%19s  %10s  %-" + width + "s  %-8s  %s";
+            System.out.println(row.formatted("TOKEN", "REMAINING", "OWNER", "STATE", "NAME"));
+            shown.forEachOrdered(lock -> {
                 Holder holder = lock.getValue();
-                System.out.printf(
-                        row,
+                System.out.println(row.formatted(
                         holder.token(),
-                        seconds(holder.rest()) + "s",
-                        escaped(holder.owner()),
-                        escaped(lock.getKey()));
-            }
+                        Holders.seconds(holder.rest()) + "s",
+                        Text.escaped(holder.owner()),
+                        Holders.state(holder),
+                        Names.word(lock.getKey())));
+            });
         }
         if (found.size() > limit) {
             Text.complain("more than " + limit + " locks are held; give a prefix, or raise --limit");
@@ -117,64 +122,54 @@ final class OperatorCommands {
     }
 
     private int breakLock(String name) throws Failure {
-        String owner = parsed.matchedOptionValue("--owner", null);
-        if (owner == null) {
-            owner = holder(name).map(Holder::owner).orElse(null);
+        Holder holder = holder(name);
+        if (holder != null && hasOwner(holder)) {
+            String owner = parsed.matchedOptionValue("--owner", holder.owner());
+            Duration rest = client.revoke(name, owner).orElse(null);
+            if (rest != null) {
+                System.out.println(Text.quoted(name) + " was taken from " + Text.escaped(owner)
+                        + (rest.isZero()
+                                ? ", which no process was using, and is free"
+                                : ", which may still be working; it is broken, free in " + Holders.seconds(rest)
+                                        + " s"));
+                return 0;
+            }
+            holder = holder(name);
         }
-        Optional<Duration> freeWithin = owner == null ? Optional.empty() : client.revoke(name, owner);
-        if (owner != null && freeWithin.isPresent()) {
-            System.out.println(Text.quoted(name) + " was taken from " + escaped(owner)
-                    + (freeWithin.get().isZero()
-                            ? ", which no process was using, and is free"
-                            : "; it stays unavailable while that holder may still work, for at most "
-                                    + seconds(freeWithin.get()) + " s"));
-            return 0;
-        }
-        Optional<Holder> other = owner == null ? Optional.empty() : holder(name);
-        if (other.isPresent()) {
+        if (holder != null && hasOwner(holder)) {
             throw new Failure(
                     Failure.CONFLICT,
-                    Text.quoted(name) + " is held by another owner, "
-                            + other.get().owner() + "; nothing was changed");
+                    Text.quoted(name) + " is held by another owner, " + holder.owner() + "; nothing was changed");
         }
-        System.out.println(Text.quoted(name) + " is free");
+        System.out.println(Holders.describe(name, holder) + (holder == null ? "" : "; nothing was changed"));
         return 0;
+    }
+
+    /** Returns whether there is anyone to take the lock from. */
+    private static boolean hasOwner(Holder holder) {
+        return holder.state() != Holder.State.BROKEN && holder.state() != Holder.State.QUARANTINED;
     }
 
     private int mark(String name) {
         DistributedLock lock = client.lock(name);
         Optional<Instant> mark = retries.read(lock::mark);
-        if (mark.isEmpty()) {
-            System.out.println(Text.quoted(name) + " has no mark");
-        } else if (parsed.hasMatchedOption("--reset")) {
+        boolean reset = mark.isPresent() && parsed.hasMatchedOption("--reset");
+        if (reset) {
             lock.resetMark();
+        }
+        if (parsed.hasMatchedOption("--json")) {
+            JsonObject json = new JsonObject();
+            json.addProperty("name", name);
+            json.addProperty("mark", mark.map(Instant::toString).orElse(null));
+            json.addProperty("reset", reset);
+            Json.print(json);
+        } else if (mark.isEmpty()) {
+            System.out.println(Text.quoted(name) + " has no mark");
+        } else if (reset) {
             System.out.println(Text.quoted(name) + " was marked " + mark.get() + ", and is reset");
         } else {
             System.out.println(Text.quoted(name) + " is marked " + mark.get());
         }
         return 0;
-    }
-
-    private static JsonObject json(String name, @Nullable Holder holder) {
-        JsonObject json = new JsonObject();
-        json.addProperty("name", name);
-        json.addProperty("held", holder != null);
-        if (holder != null) {
-            json.addProperty("owner", holder.owner());
-            json.addProperty("label", holder.label());
-            // The token is a string, because many JSON readers round numbers above 2^53.
-            json.addProperty("token", Long.toString(holder.token()));
-            json.addProperty("remainingMillis", holder.rest().toMillis());
-        }
-        return json;
-    }
-
-    /** Also escapes line breaks, which {@link Text#visible} would turn into spaces. */
-    private static String escaped(String text) {
-        return Text.visible(Claim.printable(text));
-    }
-
-    private static String seconds(Duration d) {
-        return d.toSeconds() + "." + d.toMillisPart() / 100;
     }
 }

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
+import dev.mortise.lock.Stakes;
 import dev.mortise.lock.internal.ClientOptions;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -9,10 +10,12 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreEvent;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import picocli.CommandLine.ParseResult;
 
 /** {@code mortise stores}: the schemes on the class path, with their guarantees and options. */
 final class StoresCommand {
@@ -20,37 +23,77 @@ final class StoresCommand {
 
     private StoresCommand() {}
 
-    static int call(boolean json) {
+    static int call(ParseResult parsed) throws Failure {
+        String name = parsed.matchedPositionalValue(0, null);
+        Stakes stakes = stakes(parsed.matchedOptionValue("--stakes", "low"));
         Providers providers = Providers.find();
         Map<String, Kind> kinds = new TreeMap<>();
         for (BackendProvider provider : providers.loaded()) {
             provider.schemes().forEach((scheme, declared) -> kinds.put(scheme, new Kind(declared, provider.options())));
         }
-        if (json) {
-            JsonArray all = new JsonArray();
-            kinds.forEach((scheme, kind) -> all.add(json(scheme, kind)));
-            Json.print(all);
-        } else {
-            print(kinds);
-        }
         for (String failed : providers.failed()) {
             Text.complain("cannot be loaded: " + failed);
+        }
+        if (name != null) {
+            kinds.keySet().retainAll(named(name, kinds.keySet()));
+        }
+        kinds.values().removeIf(kind -> StoresTable.stakes(kind.guarantees()).compareTo(stakes) < 0);
+        if (parsed.hasMatchedOption("--json")) {
+            Json.print(kinds.entrySet().stream().map(kind -> json(kind.getKey(), kind.getValue())));
+        } else if (kinds.isEmpty()) {
+            System.out.println(
+                    stakes == Stakes.LOW
+                            ? "none: put a module such as lock-jdbc on the class path"
+                            : "none suffices for these stakes; mortise stores lists all");
+        } else if (name == null) {
+            Map<String, Guarantees> rows = new TreeMap<>();
+            kinds.forEach((scheme, kind) -> rows.put(scheme, kind.guarantees()));
+            StoresTable.print(rows);
+        } else {
+            printDetails(kinds);
         }
         return 0;
     }
 
-    private static void print(Map<String, Kind> kinds) {
+    private static Stakes stakes(String text) throws Failure {
+        return switch (text.strip().toLowerCase(Locale.ROOT)) {
+            case "low", "lo", "l" -> Stakes.LOW;
+            case "medium", "med", "mid", "m" -> Stakes.MEDIUM;
+            case "high", "hi", "h" -> Stakes.HIGH;
+            default -> throw new Failure(Failure.USAGE, "--stakes must be low, medium or high");
+        };
+    }
+
+    /** Accepts a scheme or a URI, with or without {@code jdbc:}, or the start of a scheme. */
+    private static List<String> named(String text, Set<String> schemes) throws Failure {
+        String name = text.strip().toLowerCase(Locale.ROOT);
+        String word = bare(name).split(":", 2)[0];
+        List<String> found =
+                schemes.stream().filter(scheme -> bare(scheme).equals(word)).toList();
+        if (found.isEmpty() && word.length() > 2) {
+            found = schemes.stream()
+                    .filter(scheme -> scheme.startsWith(word) || bare(scheme).startsWith(word))
+                    .toList();
+        }
+        if (found.isEmpty()) {
+            // The message omits the text, which may be a URI with a password.
+            throw new Failure(Failure.USAGE, "unknown store; expected one of " + String.join(", ", schemes));
+        }
+        return found;
+    }
+
+    private static String bare(String scheme) {
+        return scheme.replaceFirst("^jdbc:", "");
+    }
+
+    private static void printDetails(Map<String, Kind> kinds) {
         kinds.forEach((scheme, kind) -> {
-            System.out.println(scheme);
-            System.out.println("  " + kind.guarantees());
+            StoresTable.printDetails(scheme, kind.guarantees());
             kind.options().forEach(option -> System.out.println("  -o " + option));
         });
         System.out.println("every store");
         ClientOptions.ALL.forEach(option -> System.out.println("  -o " + option));
         System.out.println("  -o user, password, password-file: the login, where the store has one.");
-        if (kinds.isEmpty()) {
-            System.out.println("none: put a module such as lock-jdbc on the class path");
-        }
     }
 
     private static JsonObject json(String scheme, Kind kind) {

@@ -2,10 +2,13 @@ package dev.mortise.lock.cli;
 
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
+import java.util.HexFormat;
 
 /** Prints messages as single lines without terminal control characters. */
 final class Text {
-    private static final boolean ASCII_ONLY = !Charset.defaultCharset().equals(StandardCharsets.UTF_8);
+    private static final boolean ASCII_ONLY = !Charset.defaultCharset().equals(StandardCharsets.UTF_8)
+            // From Java 18 on, the default charset is UTF-8 in every locale.
+            || !System.getProperty("stdout.encoding", "UTF-8").equals("UTF-8");
 
     private static volatile boolean quiet;
 
@@ -15,6 +18,10 @@ final class Text {
     static void beQuiet() {
         quiet = true;
         Logging.silence();
+    }
+
+    static boolean isQuiet() {
+        return quiet;
     }
 
     /** Prints a message, unless {@code --quiet} is set. */
@@ -28,19 +35,23 @@ final class Text {
         System.err.println("mortise: " + visible(message));
     }
 
-    /** Escapes invisible characters, and those that the locale cannot print. */
-    static String visible(String text) {
+    /** As {@link #escaped}, but joins the lines of a message, such as a driver's. */
+    static String visible(String message) {
+        return escaped(message.replaceAll("\n(?=[^\n])", " "));
+    }
+
+    /** Escapes line breaks, invisible characters, and those that the locale cannot print. */
+    static String escaped(String text) {
         StringBuilder out = new StringBuilder(text.length());
         for (int i = 0; i < text.length(); ) {
             int c = text.codePointAt(i);
             i += Character.charCount(c);
             if ((c >= 0x20 && c < 0x7f) || (c > 0x7f && !ASCII_ONLY && isPrintable(c))) {
                 out.appendCodePoint(c);
-            } else if (c == '\n' && i < text.length() && text.charAt(i) != '\n') {
-                // A driver's message may span several lines.
-                out.append(' ');
+            } else if (c > 0xffff) {
+                out.append("\\U").append(HexFormat.of().toHexDigits(c));
             } else {
-                out.append(String.format(c > 0xffff ? "\\U%08x" : "\\u%04x", c));
+                out.append("\\u").append(HexFormat.of().toHexDigits((char) c));
             }
         }
         return out.toString();
@@ -62,6 +73,6 @@ final class Text {
 
     /** Quotes and escapes a name or path from the user. */
     static String quoted(String text) {
-        return "'" + visible(text) + "'";
+        return "'" + escaped(text) + "'";
     }
 }

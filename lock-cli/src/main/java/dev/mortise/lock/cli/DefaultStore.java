@@ -1,0 +1,22 @@
+package dev.mortise.lock.cli;
+
+/** Says that an answer comes from the private default store, which is another file after {@code sudo}. */
+final class DefaultStore {
+    private DefaultStore() {}
+
+    /** Prints a line if the user named no store. */
+    static void mention(Store store) {
+        if (store.isDefault) {
+            Text.complain("using " + describe(store) + "; name a shared store with --store or MORTISE_STORE");
+        }
+    }
+
+    /** Returns the end of a message about a lock; empty if the user named a store. */
+    static String suffix(Store store) {
+        return store.isDefault ? " (in " + describe(store) + ")" : "";
+    }
+
+    private static String describe(Store store) {
+        return "this user's private default store, " + Text.quoted(store.uri.replaceFirst("^jdbc:sqlite:", ""));
+    }
+}
