@@ -1,6 +1,5 @@
 package dev.mortise.lock.cli;
 
-import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import java.time.Duration;
@@ -19,16 +18,20 @@ interface Admission {
     }
 
     /** Returns the exit code of the work, or prints why it was not run and returns the code for that. */
-    int run(Connector connect, String name, Work work) throws Failure, InterruptedException;
+    int run(Connector connect, Target target, Contention contention, Work work) throws Failure, InterruptedException;
 
     /** Waits for the lock; without a limit if the patience is null. */
     static Admission waiting(@Nullable Duration patience, int conflict) {
-        return (connect, name, work) -> {
+        return (connect, target, contention, work) -> {
             try (LockClient client = connect.get()) {
-                DistributedLock lock = client.lock(name);
-                Optional<Lease> lease = patience == null ? Optional.of(lock.acquire()) : lock.tryAcquire(patience);
+                if (patience == null || !patience.isZero()) {
+                    contention.beginWait(client);
+                }
+                Optional<Lease> lease = target.acquire(client, patience);
                 if (lease.isEmpty()) {
-                    Text.notice(Text.quoted(name) + " is held by another owner");
+                    if (!Text.isQuiet()) {
+                        Text.complain(contention.refusal(client));
+                    }
                     return conflict;
                 }
                 return work.run(lease.get(), true);

@@ -90,6 +90,18 @@ final class Commands {
                         "Exit code if the job was already done, as opposed to blocked by another run. Default: that of -E.",
                         "--done-exit-code"))
                 .addOption(flag("Take an exclusive lock, which is the default.", "-x", "-e", "--exclusive"))
+                .addOption(value(
+                        "N", "Take one of N permits, so that up to N commands run at once; 1 to 32.", "--permits"))
+                .addOption(flag(
+                        "Take the read side of a shared lock. It excludes only runs with --write.",
+                        "--shared",
+                        "--read"))
+                .addOption(flag(
+                        "Take the write side of a shared lock. It excludes runs with --shared or --write.", "--write"))
+                .addOption(value(
+                        "DURATION",
+                        "End the command after this long, with TERM and then KILL. Default: no limit.",
+                        "--max-hold"))
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
                 .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
                 .addOption(value(
@@ -108,8 +120,8 @@ final class Commands {
                         .footer(
                                 "",
                                 "COMMAND finds the fencing token in MORTISE_TOKEN. Exit code: COMMAND's own; 1 not acquired or skipped;"
-                                        + " 64 usage; 69 store; 70 internal; 75 lock lost; 126, 127 not executable, not found;"
-                                        + " 128+n signal n.",
+                                        + " 64 usage; 69 store; 70 internal; 75 lock lost or broken; 124 --max-hold reached;"
+                                        + " 126, 127 not executable, not found; 128+n signal n.",
                                 REFERENCE));
     }
 

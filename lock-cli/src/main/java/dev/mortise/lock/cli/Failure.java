@@ -12,6 +12,8 @@ final class Failure extends Exception {
     static final int UNAVAILABLE = 69;
     static final int INTERNAL = 70;
     static final int LOST = 75;
+    // As in timeout(1).
+    static final int HELD_TOO_LONG = 124;
     static final int NOT_EXECUTABLE = 126;
     static final int NOT_FOUND = 127;
     static final int SIGNAL = 128;

@@ -21,6 +21,8 @@ public final class Logging {
             .level=WARNING
             # INFO reaches the kit's report, not the console.
             dev.mortise.level=INFO
+            # mortise run reports a lost lease and a failed renewal itself.
+            dev.mortise.lock.leases.level=OFF
             java.util.logging.ConsoleHandler.level=WARNING
             java.util.logging.SimpleFormatter.format=mortise: warning: %5$s%n
             """;

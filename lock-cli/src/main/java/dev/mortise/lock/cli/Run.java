@@ -11,7 +11,9 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Consumer;
+import java.util.Objects;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import sun.misc.Signal;
 import sun.misc.SignalHandler;
@@ -23,23 +25,34 @@ import sun.misc.SignalHandler;
  * has the guardian start its watchdog and open the gate. At the end it waits for the command's last process, stops the
  * guardian, and only then releases the lock.
  */
-final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable {
+final class Run implements LockListener, SignalHandler, Runnable {
     static final Duration SHORTEST_LEASE = Duration.ofSeconds(2);
     private static final String[] FORWARDED = {"INT", "TERM", "HUP"};
 
     private final Store store;
-    private final String name;
+    private final Target target;
     private final Arguments arguments;
     private final int command;
     private final Duration lease;
+    private final Duration maxHold;
     private final Admission admission;
     private final boolean foreground;
+    private final Contention contention;
+    private final LossCause lossCause;
+
+    /** Opens when the command has exited, or its lock was broken. */
+    private final CountDownLatch over = new CountDownLatch(1);
 
     private final Thread main = Thread.currentThread();
     private volatile @Nullable Guardian guardian;
+    private volatile @Nullable LockClient client;
     private volatile @Nullable Lease held;
     private volatile boolean lost;
+    private volatile boolean noGrace;
     private volatile boolean guardianDied;
+
+    // Used by the main thread only.
+    private boolean lossReported;
 
     // Guarded by this.
     private @Nullable Command running;
@@ -49,19 +62,23 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     /** Prepares a run of the arguments at and after index {@code command}. */
     Run(
             Store store,
-            String name,
+            Target target,
             Arguments arguments,
             int command,
             Duration lease,
+            Duration maxHold,
             Admission admission,
             boolean foreground) {
         this.store = store;
-        this.name = name;
+        this.target = target;
         this.arguments = arguments;
         this.command = command;
         this.lease = lease;
+        this.maxHold = maxHold;
         this.admission = admission;
         this.foreground = foreground;
+        contention = new Contention(target, DefaultStore.suffix(store));
+        lossCause = new LossCause(target);
     }
 
     int call() throws Failure {
@@ -118,15 +135,17 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     }
 
     private int withGuardian(Guardian guardian) throws Failure, InterruptedException {
-        return admission.run(() -> connect(guardian), name, (lease, release) -> {
+        return admission.run(() -> connect(guardian), target, contention, (lease, release) -> {
+            contention.endWait();
+            LockClient client = Objects.requireNonNull(this.client);
             held = lease;
             try {
-                lease.onLoss(this);
-                return underLock(guardian, lease);
+                lease.onLoss(loss -> onLoss(client, lease, loss));
+                return underLock(guardian, client, lease);
             } finally {
                 held = null;
                 if (release) {
-                    release(lease);
+                    release(client, lease);
                 }
             }
         });
@@ -137,11 +156,14 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         LockClient client = LockClient.builder(store.uri, store.options)
                 .lease(lease)
                 .listener(this)
+                .listener(contention)
+                .listener(lossCause)
                 .build();
         try {
             guardian.awaitReady();
             // SQLite's driver runs a program when it is loaded, and swallows the interrupt of that wait.
             throwIfSignalled();
+            this.client = client;
             return client;
         } catch (Throwable e) {
             client.close();
@@ -149,18 +171,22 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         }
     }
 
-    private void release(Lease lease) {
+    private void release(LockClient client, Lease lease) {
         try {
-            lease.release();
+            if (!lease.release() && !lossReported && lossCause.isBroken(client, lease)) {
+                Text.notice("warning: the lock " + Text.quoted(lease.name())
+                        + " was broken by an operator, but the command ended before anyone else could get it");
+            }
         } catch (LockStoreException e) {
             if (!lost) {
-                Text.complain("the lock " + Text.quoted(name) + " could not be released, and expires within "
+                Text.complain("the lock " + Text.quoted(lease.name()) + " could not be released, and expires within "
                         + this.lease.toSeconds() + " s: " + e.getMessage());
             }
         }
     }
 
-    private int underLock(Guardian guardian, Lease lease) throws Failure, InterruptedException {
+    private int underLock(Guardian guardian, LockClient client, Lease lease) throws Failure, InterruptedException {
+        String name = lease.name();
         String uri = store.forCommand();
         boolean coded = arguments.isBeyondAscii(command) || !Arguments.isAscii(name) || !Arguments.isAscii(uri);
         List<String> words = arguments.command(command, coded);
@@ -185,49 +211,63 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             // The loss or the guardian's death came before there was a command to kill.
             running.kill();
         }
-        int code;
+        boolean overdue;
         boolean endedByUs;
         try {
-            code = awaitQuietly(running);
+            overdue = !awaitEnd(running);
             endedByUs = guardianDied;
         } finally {
-            endLeftovers(guardian, running);
+            endProcesses(guardian, running);
         }
         // After close, all of the guardian's messages have been read.
         guardian.close();
         if (lost || guardian.hasEnded()) {
-            Text.complain("the lock " + Text.quoted(name)
-                    + " was lost while the command ran, and the command was ended; check the store,"
-                    + " or use a longer --lease");
+            Text.complain(lossCause.explain(client, lease));
+            lossReported = true;
             return Failure.LOST;
+        }
+        if (overdue) {
+            Text.complain("the command held " + Text.quoted(name) + " for " + Holders.seconds(maxHold)
+                    + " s, the limit of --max-hold, and was ended; find out why it hung, or raise the limit");
+            return Failure.HELD_TOO_LONG;
         }
         if (endedByUs) {
             Text.complain("the guardian of the command was killed, and the command was ended");
             return Failure.INTERNAL;
         }
-        return code;
+        return running.await();
     }
 
-    private static int awaitQuietly(Command running) {
-        while (true) {
-            try {
-                return running.await();
-            } catch (InterruptedException e) {
-                // The signal is forwarded to the command, so keep waiting for its exit.
-            }
-        }
+    /** Waits until the command exits or its lock is broken. Returns false if the longest hold ends first. */
+    private boolean awaitEnd(Command running) throws InterruptedException {
+        Thread waiter = new Thread(
+                () -> {
+                    try {
+                        running.await();
+                    } catch (InterruptedException e) {
+                        // Nothing interrupts this thread.
+                    }
+                    over.countDown();
+                },
+                "mortise-command");
+        waiter.setDaemon(true);
+        waiter.start();
+        return over.await(TimeUnit.NANOSECONDS.convert(maxHold), TimeUnit.NANOSECONDS);
     }
 
-    /** Sends TERM, then KILL after the grace period, until the command has no process left. The lock stays held. */
-    private void endLeftovers(Guardian guardian, Command running) throws InterruptedException {
-        if (foreground) {
+    /**
+     * Sends TERM, then KILL after the grace period, until the command has no process left. The lock is not released
+     * meanwhile, and the guardian's deadline still applies.
+     */
+    private void endProcesses(Guardian guardian, Command running) throws InterruptedException {
+        if (foreground && running.left().isEmpty()) {
             return;
         }
         long start = System.nanoTime();
         boolean terminated = false;
         boolean complained = false;
         while (true) {
-            String left = guardianDied || lost ? null : guardian.sweep("0");
+            String left = noGrace ? null : guardian.sweep("0");
             if (left == null) {
                 running.kill();
                 left = join(running.left());
@@ -238,6 +278,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
             long waited = (System.nanoTime() - start) / 1_000_000;
             if (!terminated) {
                 terminated = true;
+                start = System.nanoTime();
                 guardian.sweep("TERM");
                 guardian.sweep("CONT");
             } else if (waited >= grace()) {
@@ -281,12 +322,20 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
         }
     }
 
-    /** Kills the command at once, because the lock is lost. */
-    @Override
-    public void accept(Loss loss) {
+    /** Kills the command at once, unless its lock was broken: nobody else can get that before the old deadline. */
+    private void onLoss(LockClient client, Lease lease, Loss loss) {
         lost = true;
-        // Killing forks a process, which must not block the client's thread.
-        new Thread(this::killNow, "mortise-loss").start();
+        // Reading and killing must not block the client's thread.
+        new Thread(
+                        () -> {
+                            if (loss.reason() == Loss.Reason.REVOKED && lossCause.isBroken(client, lease)) {
+                                over.countDown();
+                            } else {
+                                killNow();
+                            }
+                        },
+                        "mortise-loss")
+                .start();
     }
 
     /** Kills the command when the guardian has died, because nothing would stop it if this JVM paused. */
@@ -297,6 +346,7 @@ final class Run implements LockListener, Consumer<Loss>, SignalHandler, Runnable
     }
 
     private void killNow() {
+        noGrace = true;
         Command command;
         synchronized (this) {
             command = running;

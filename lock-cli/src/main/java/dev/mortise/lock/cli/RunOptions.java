@@ -3,7 +3,10 @@ package dev.mortise.lock.cli;
 import dev.mortise.lock.spi.Option;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Objects;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
@@ -12,6 +15,8 @@ final class RunOptions {
     private static final Option<Duration> WAIT = Option.duration("--wait", "", "");
     private static final Option<Duration> ONCE_PER = Option.duration("--once-per", "", "");
     private static final Option<Duration> LEASE = Option.duration("--lease", "30s", "");
+    private static final Option<Duration> MAX_HOLD = Option.duration("--max-hold", "", "");
+    private static final Option<Integer> PERMITS = Option.number("--permits", 1, 1, Target.MOST_PERMITS, "");
 
     private RunOptions() {}
 
@@ -38,18 +43,61 @@ final class RunOptions {
         if (parsed.hasMatchedOption("--quiet")) {
             Text.beQuiet();
         }
+        Target target = target(parsed, name);
+        Duration maxHold = maxHold(parsed);
         Admission admission = admission(parsed);
         boolean foreground = parsed.hasMatchedOption("--foreground");
         Store store =
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
         return new Run(
                 store,
-                name,
+                target,
                 line == null ? arguments : Arguments.forShell(line),
                 line == null ? command : 0,
                 lease(parsed, store),
+                maxHold,
                 admission,
                 foreground);
+    }
+
+    private static Target target(ParseResult parsed, String name) throws Failure {
+        List<String> given = Stream.of("--permits", "--shared", "--write", "--exclusive")
+                .filter(parsed::hasMatchedOption)
+                .toList();
+        if (given.size() > 1) {
+            throw new Failure(
+                    Failure.USAGE, String.join(" and ", given) + " select different kinds of lock; give one of them");
+        }
+        Target.Kind kind = switch (given.isEmpty() ? "" : given.get(0)) {
+            case "--permits" -> Target.Kind.PERMIT;
+            case "--shared" -> Target.Kind.READ;
+            case "--write" -> Target.Kind.WRITE;
+            default -> Target.Kind.EXCLUSIVE;
+        };
+        if (kind != Target.Kind.EXCLUSIVE
+                && (parsed.hasMatchedOption("--slot") || parsed.hasMatchedOption(ONCE_PER.name()))) {
+            throw new Failure(
+                    Failure.USAGE,
+                    "a job (--slot, --once-per) takes an exclusive lock; remove " + given.get(0)
+                            + ", or let the job's command be a second mortise run");
+        }
+        return new Target(name, kind, PERMITS.parse(parsed.matchedOptionValue(PERMITS.name(), PERMITS.fallback())));
+    }
+
+    private static Duration maxHold(ParseResult parsed) throws Failure {
+        Duration maxHold = duration(parsed, MAX_HOLD);
+        if (maxHold != null && maxHold.isZero()) {
+            throw new Failure(Failure.USAGE, "--max-hold must be longer than 0, such as 1h; omit it for no limit");
+        }
+        return maxHold == null ? ChronoUnit.FOREVER.getDuration() : maxHold;
+    }
+
+    /** A number means seconds, as in flock and timeout. */
+    private static @Nullable Duration duration(ParseResult parsed, Option<Duration> option) {
+        String text = parsed.matchedOptionValue(option.name(), null);
+        return text == null
+                ? null
+                : option.parse(text.strip().matches("\\d++(\\.\\d+)?|\\.\\d+") ? "0" + text.strip() + "s" : text);
     }
 
     private static Duration lease(ParseResult parsed, Store store) throws Failure {
@@ -115,10 +163,7 @@ final class RunOptions {
 
     /** Returns null for no limit. */
     private static @Nullable Duration patience(ParseResult parsed) throws Failure {
-        String wait = parsed.matchedOptionValue("--wait", null);
-        Duration patience = wait == null
-                ? null
-                : WAIT.parse(wait.strip().matches("\\d*\\.?\\d+") ? "0" + wait.strip() + "s" : wait);
+        Duration patience = duration(parsed, WAIT);
         if (!parsed.hasMatchedOption("-n")) {
             return patience;
         }

@@ -33,18 +33,22 @@ record ScheduledRun(
     }
 
     @Override
-    public int run(Connector connect, String name, Work work) throws Failure, InterruptedException {
+    public int run(Connector connect, Target target, Contention contention, Work work)
+            throws Failure, InterruptedException {
         long start = System.nanoTime();
         int[] code = {-1};
         try (LockClient client = connect(connect, start)) {
+            if (!patience.isZero()) {
+                contention.beginWait(client);
+            }
             Duration left = patience.minusNanos(System.nanoTime() - start);
-            Outcome outcome = call(client.job(name), left.isNegative() ? Duration.ZERO : left, lease -> {
+            Outcome outcome = call(client.job(target.name()), left.isNegative() ? Duration.ZERO : left, lease -> {
                 code[0] = work.run(lease, !untilDone);
                 if (code[0] != 0) {
                     throw new CommandFailed();
                 }
             });
-            return outcome == Outcome.RAN ? 0 : skipped(name, outcome);
+            return outcome == Outcome.RAN ? 0 : skipped(client, target.name(), contention, outcome);
         } catch (CommandFailed | LeaseLostException e) {
             if (code[0] < 0 && e instanceof LeaseLostException lost) {
                 throw lost;
@@ -80,20 +84,19 @@ record ScheduledRun(
         return untilDone ? job.untilDone(slot, left, body) : job.atMostOnce(slot, left, body);
     }
 
-    private int skipped(String name, Outcome outcome) {
+    private int skipped(LockClient client, String name, Contention contention, Outcome outcome) {
+        contention.endWait();
         String start = Text.quoted(name) + " is skipped: ";
         if (outcome == Outcome.ALREADY_DONE) {
             Text.notice(start
                     + (slot == null
                             ? "the interval of its last run has not passed"
-                            : "slot " + slot + " or a later one " + (untilDone ? "is done" : "has already started")));
+                            : "slot " + slot + " or a later one " + (untilDone ? "is done" : "has already started"))
+                    + contention.where());
             return done == null ? conflict : done;
         }
-        String blocked = start + "it is due, but another run holds its lock; see mortise status";
-        if (done == null) {
-            Text.notice(blocked);
-        } else {
-            Text.complain(blocked);
+        if (done != null || !Text.isQuiet()) {
+            Text.complain(start + "it is due, but " + contention.refusal(client));
         }
         return conflict;
     }

@@ -86,7 +86,8 @@ class BadInputTest {
         cases.add(new Case(64, "expected one lock name", "status"));
         cases.add(new Case(64, "too many arguments", "status", "x", "y"));
         cases.add(new Case(64, "expected one lock name", "status", "x", "--", "y"));
-        cases.add(new Case(64, "too many arguments", "stores", "x"));
+        cases.add(new Case(64, "unknown store", "stores", "x://u:" + SECRET + "@h"));
+        cases.add(new Case(64, "low, medium or high", "stores", "--stakes", "huge"));
         return cases;
     }
 
@@ -169,10 +170,7 @@ class BadInputTest {
         Mortise run = Mortise.start(folder, builder.command(words));
         assertThat(run.exit()).isEqualTo(1);
         assertThat(run.out()).isEqualTo("<" + name + ">");
-        assertThat(run.err())
-                .hasLineCount(1)
-                .contains("is held by another owner")
-                .doesNotContain("\u001b", "\u202e");
+        assertThat(run.err()).hasLineCount(1).contains("is held by ").doesNotContain("\u001b", "\u202e");
     }
 
     /** A name may have 512 bytes. */

@@ -7,7 +7,9 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
 import dev.mortise.lock.RealTime;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -58,7 +60,8 @@ class OperatorCommandsTest extends CommandTest {
                             .getAsString())
                     .isEqualTo(Long.toString(plain.token()));
         }
-        assertThat(json("status", "b", "--json", "-s", store())).hasToString("{\"name\":\"b\",\"held\":false}");
+        assertThat(json("status", "b", "--json", "-s", store()))
+                .hasToString("{\"name\":\"b\",\"held\":false,\"state\":\"free\"}");
         assertThat(json("list", "--json", "-s", store())).hasToString("[]");
     }
 
@@ -80,7 +83,7 @@ class OperatorCommandsTest extends CommandTest {
         stuck.awaitOut("working");
         assertThat(ends(1, "break", "a", "--owner", "earlier~1", "-s", store()).err())
                 .contains("another owner");
-        assertThat(ends(0, "break", "a", "-s", store()).out()).contains("was taken from", "at most 6.");
+        assertThat(ends(0, "break", "a", "-s", store()).out()).contains("was taken from", "broken, free in 6.");
 
         try (LockClient client = LockClient.connect(store())) {
             List<ProcessHandle> command = stuck.process.descendants().toList();
@@ -91,6 +94,69 @@ class OperatorCommandsTest extends CommandTest {
         }
         assertThat(stuck.exit()).isEqualTo(75);
         assertThat(ends(0, "break", "a", "-s", store()).out()).contains("is free");
+    }
+
+    @Test
+    void storesCanBeChosenByStakes() throws Exception {
+        assertThat(ends(0, "stores").out())
+                .containsPattern("redis +low")
+                .containsPattern("etcd +high .*failover")
+                .doesNotContain("_", "PT");
+        assertThat(ends(0, "stores", "--stakes", " HIGH").out())
+                .contains("etcd", "zookeeper")
+                .doesNotContain("redis", "jdbc");
+        assertThat(ends(0, "stores", "Postgres").out())
+                .contains("jdbc:postgresql", "medium", "-o table", "-o lease")
+                .doesNotContain("PT8", "etcd\n");
+        assertThat(json("stores", "redis://cache", "--json").getAsJsonArray()).hasSize(1);
+    }
+
+    @Test
+    void everyStateIsShownAndASecondBreakChangesNothing() throws Exception {
+        Duration hour = Duration.ofHours(1);
+        try (LockClient client = LockClient.connect(store(), Map.of("lease", "1h"));
+                Lease held = client.lock("held").acquire();
+                Lease broken = client.lock("broken").acquire()) {
+            assertThat(client.lock("reserved").tryReserve(hour)).isPresent();
+            assertThat(client.once("done", hour).run(lease -> {})).isEqualTo(Outcome.RAN);
+            String former = client.holder(broken.name()).orElseThrow().owner();
+            ends(0, "break", "broken", "-s", store());
+            String claim = client.holder("broken").orElseThrow().owner();
+            assertThat(List.of(
+                            ends(0, "break", "broken", "-s", store()),
+                            ends(0, "break", "broken", "--owner", former, "-s", store())))
+                    .allSatisfy(
+                            again -> assertThat(again.out()).contains("is broken, free in ", "nothing was changed"));
+            assertThat(client.holder("broken").orElseThrow().owner()).isEqualTo(claim);
+            assertThat(ends(1, "run", "broken", "-n", "-s", store(), "-c", "true")
+                            .err())
+                    .contains("is broken, free in ");
+
+            assertThat(json("list", "--json", "-s", store()).getAsJsonArray())
+                    .map(lock -> lock.getAsJsonObject().get("state").getAsString())
+                    .containsExactly("broken", "done", "held", "reserved");
+            String table = ends(0, "list", "-s", store()).out();
+            for (String name : List.of("broken", "done#once", held.name(), "reserved")) {
+                String state = name.replace("#once", "");
+                assertThat(table).containsPattern(state + " +" + name);
+                Mortise status = ends(0, "status", name, "-s", store());
+                assertThat(status.out()).contains("' is " + state);
+                assertThat(status.err()).isEmpty();
+            }
+        }
+    }
+
+    @Test
+    void everyAnswerFromTheDefaultStoreNamesItsFile() throws Exception {
+        String file = folder.resolve("state/mortise/locks.db").toString();
+        String job = "run a --slot 2026-03-01 -E 0 -- true";
+        assertThat(ends(0, job.split(" ", -1)).err()).isEmpty();
+        for (String line : List.of(job, "status a --json", "list", "break a", "mark a", "prune")) {
+            assertThat(ends(0, line.split(" ", -1)).err()).hasLineCount(1).contains("default store", file);
+        }
+        assertThat(json("mark", "a", "--reset", "--json"))
+                .hasToString("{\"name\":\"a\",\"mark\":\"2026-03-01T00:00:00Z\",\"reset\":true}");
+        assertThat(json("mark", "a", "--json")).hasToString("{\"name\":\"a\",\"mark\":null,\"reset\":false}");
     }
 
     @ParameterizedTest

@@ -142,7 +142,10 @@ class RunTest {
         Mortise patient = mortise("run", "x", "--wait", "300ms", "-E", "9", "--", "echo", "never");
         assertThat(once.exit()).isEqualTo(1);
         assertThat(once.out()).isEmpty();
-        assertThat(once.err()).isEqualTo("mortise: 'x' is held by another owner\n");
+        assertThat(once.err())
+                .startsWith("mortise: 'x' is held by ")
+                .contains(holder.pid() + "~")
+                .hasLineCount(1);
         assertThat(patient.exit()).isEqualTo(9);
         assertThat(patient.out()).isEmpty();
         Mortise status = mortise("status", "x");

@@ -58,7 +58,7 @@ class ScheduledRunTest extends CommandTest {
                 .isEmpty();
         assertThat(ends(1, "run", "job", "--slot=2026-03-02", "-q", "--done-exit-code=0", "--", "true")
                         .err())
-                .contains("another run holds its lock");
+                .contains("it is due, but 'job' is held by ");
     }
 
     @Test
@@ -71,7 +71,9 @@ class ScheduledRunTest extends CommandTest {
             }
             return LockClient.builder(new InMemoryBackend()).build();
         };
-        assertThat(job.run(connect, "job", (lease, release) -> 7)).isEqualTo(7);
+        Target target = new Target("job", Target.Kind.EXCLUSIVE, 1);
+        assertThat(job.run(connect, target, new Contention(target, ""), (lease, release) -> 7))
+                .isEqualTo(7);
     }
 
     @Test
