@@ -98,7 +98,7 @@ class ListTest extends CommandTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {1})
+    @ValueSource(ints = {1, 504})
     @Slow("lists 100,000 locks")
     void theLargestListFitsTheHeap(int length) throws Exception {
         // One character beyond Latin-1 doubles the size of a string.
