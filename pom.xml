@@ -67,6 +67,7 @@
     <spring-boot4.version>4.2.0</spring-boot4.version>
     <spring.version>6.2.19</spring.version>
     <spring-integration.version>6.5.10</spring-integration.version>
+    <hibernate.version>6.6.53.Final</hibernate.version>
     <micrometer.version>1.15.12</micrometer.version>
     <shedlock.version>7.9.0</shedlock.version>
 
