@@ -8,6 +8,7 @@ import java.util.ArrayDeque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -28,8 +29,13 @@ final class Events {
 
     Events(String store, List<LockListener> listeners, Executor executor) {
         this.store = store;
-        this.listeners = List.copyOf(listeners);
+        this.listeners = new CopyOnWriteArrayList<>(listeners);
         this.executor = executor;
+    }
+
+    /** The live list. */
+    List<LockListener> listeners() {
+        return listeners;
     }
 
     void publish(LockEvent.Kind kind, Claim claim, long token, long took, long remaining, @Nullable Throwable cause) {

@@ -11,6 +11,8 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -43,6 +45,7 @@ public final class InMemoryBackend implements LockBackend {
             .build();
 
     private final TimeSource time;
+    private final boolean clockTokens;
     private final Map<String, Entry> live = new HashMap<>();
     private final Map<String, Long> tokens = new HashMap<>(); // Kept after a release, so that tokens grow.
     private final Map<String, Mark> marks = new HashMap<>();
@@ -62,7 +65,20 @@ public final class InMemoryBackend implements LockBackend {
 
     /** Creates a store that uses this clock. Its clients must use the same one. */
     public InMemoryBackend(TimeSource time) {
+        this(time, false);
+    }
+
+    private InMemoryBackend(TimeSource time, boolean clockTokens) {
         this.time = Objects.requireNonNull(time, "time");
+        this.clockTokens = clockTokens;
+    }
+
+    /**
+     * Creates a store whose tokens follow the wall clock, in microseconds. A fenced resource that outlives the store,
+     * such as a database that several tests share, then accepts the tokens of the next one.
+     */
+    public static InMemoryBackend withClockTokens() {
+        return new InMemoryBackend(new SystemTime(), true);
     }
 
     @Override
@@ -86,7 +102,8 @@ public final class InMemoryBackend implements LockBackend {
     }
 
     private long next(String name) {
-        return tokens.merge(name, 1L, Long::sum);
+        long least = clockTokens ? ChronoUnit.MICROS.between(Instant.EPOCH, time.wallClock()) : 1;
+        return tokens.merge(name, least, (last, unused) -> Math.max(last + 1, least));
     }
 
     @Override

@@ -118,6 +118,16 @@ public final class LockClient implements AutoCloseable {
         return engine.guarantees();
     }
 
+    /** Returns this client's listeners, in the order in which they were added. */
+    public List<LockListener> listeners() {
+        return List.copyOf(engine.context().events().listeners());
+    }
+
+    /** Adds a listener for this client's later events. To miss none, use {@link Builder#listener}. */
+    public void addListener(LockListener listener) {
+        engine.context().events().listeners().add(Objects.requireNonNull(listener, "listener"));
+    }
+
     /** Returns the default lease length of this client's locks. */
     public Duration lease() {
         return lease;

@@ -9,8 +9,12 @@ final class ThreadHolds {
     /** A lock's name, and whether it is reentrant, read or write. */
     record Key(String kind, String name) {}
 
-    /** A lease, and how often the thread has entered it. */
-    record Entry(Lease lease, int count) {}
+    /** A lease, how often the thread has entered it, and whether the last unlock releases it. */
+    record Entry(Lease lease, int count, boolean owned) {
+        Entry plus(int entries) {
+            return new Entry(lease, Math.addExact(count, entries), owned);
+        }
+    }
 
     @SuppressWarnings("ThreadLocalUsage") // The state is per client, and is removed with a thread's last lease.
     private final ThreadLocal<@Nullable Map<Key, Entry>> entries = new ThreadLocal<>();
@@ -26,14 +30,14 @@ final class ThreadHolds {
     }
 
     /** A count of zero removes the entry. */
-    void set(Key key, Lease lease, int count) {
+    void set(Key key, Entry entry) {
         Map<Key, Entry> own = entries.get();
         if (own == null) {
             own = new HashMap<>();
             entries.set(own);
         }
-        if (count > 0) {
-            own.put(key, new Entry(lease, count));
+        if (entry.count() > 0) {
+            own.put(key, entry);
         } else {
             own.remove(key);
         }

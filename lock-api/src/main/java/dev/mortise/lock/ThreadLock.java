@@ -22,7 +22,7 @@ import java.util.concurrent.locks.Lock;
  * }</pre>
  *
  * <p>All views of one name in one client share the hold count. Re-entry sends no request and keeps the token. A plain
- * {@link DistributedLock#acquire()} of the name is not a re-entry.
+ * {@link DistributedLock#acquire()} of the name is not a re-entry, unless its lease is given to {@link #lockWith}.
  *
  * <p>Unlike a local lock, this one can be lost. Re-entry then throws {@link LeaseLostException} and does not count, and
  * the last {@link #unlock()} throws it too. A store failure is a {@link LockStoreException}, never {@code false}.
@@ -66,6 +66,20 @@ public final class ThreadLock implements Lock {
         return enter(Math.max(0, Math.min(unit.toNanos(time), Nanos.FOREVER)));
     }
 
+    /**
+     * Enters the lock with a lease that the caller already has, so that code on this thread can re-enter it. Sends no
+     * request. The matching {@link #unlock()} neither releases that lease nor reports its loss.
+     *
+     * @throws IllegalArgumentException if the lease is for another name
+     */
+    public void lockWith(Lease lease) {
+        if (!lease.name().equals(key.name())) {
+            throw new IllegalArgumentException("the " + lease + " is not a lease of the " + this);
+        }
+        ThreadHolds.Entry entry = holds.get(key);
+        holds.set(key, entry == null ? new ThreadHolds.Entry(lease, 1, false) : entry.plus(1));
+    }
+
     private boolean enterUninterruptibly(long patience) {
         boolean interrupted = false;
         try {
@@ -90,13 +104,13 @@ public final class ThreadLock implements Lock {
         ThreadHolds.Entry entry = holds.get(key);
         if (entry != null) {
             entry.lease().ensureHeld();
-            holds.set(key, entry.lease(), Math.addExact(entry.count(), 1));
+            holds.set(key, entry.plus(1));
             return true;
         }
         Optional<Lease> lease = acquirer.acquire(patience);
         if (lease.isPresent()) {
             engine.enterBody(lease.get());
-            holds.set(key, lease.get(), 1);
+            holds.set(key, new ThreadHolds.Entry(lease.get(), 1, true));
         }
         return lease.isPresent();
     }
@@ -129,8 +143,8 @@ public final class ThreadLock implements Lock {
     public void unlock() {
         ThreadHolds.Entry entry = requireEntry();
         Lease lease = entry.lease();
-        holds.set(key, lease, entry.count() - 1);
-        if (entry.count() == 1) {
+        holds.set(key, entry.plus(-1));
+        if (entry.count() == 1 && entry.owned()) {
             try {
                 lease.close();
             } finally {
