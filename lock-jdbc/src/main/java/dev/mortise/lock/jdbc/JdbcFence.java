@@ -13,7 +13,11 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
+import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
+import javax.sql.DataSource;
 
 /**
  * Rejects a transaction whose fencing token is older than one that the resource has seen. A lease can expire while its
@@ -47,6 +51,52 @@ public final class JdbcFence {
     public JdbcFence() {}
 
     /**
+     * Creates the table {@code mortise_fence} unless it exists, on a connection of its own. Call it at start-up, if no
+     * migration creates the table. Several processes may call it at once.
+     *
+     * @throws SQLFeatureNotSupportedException if the database is not supported
+     * @throws SQLException if the table is missing and cannot be created
+     */
+    public void createTable(DataSource dataSource) throws SQLException {
+        try (Connection connection = dataSource.getConnection()) {
+            String database = connection.getMetaData().getDatabaseProductName();
+            if (!List.of("SQLite", "PostgreSQL", "MariaDB", "MySQL", "H2").contains(database)) {
+                throw unsupported(database);
+            }
+            // The read comes first, because even CREATE TABLE IF NOT EXISTS needs the right to create.
+            String read = "SELECT token FROM mortise_fence WHERE 1 = 0";
+            if (failureOf(connection, read).isPresent()) {
+                Optional<SQLException> failure = failureOf(
+                        connection, Ddl.createTable(database.toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
+                if (failure.isPresent() && failureOf(connection, read).isPresent()) {
+                    throw failure.get();
+                }
+            }
+        }
+    }
+
+    /** Runs one statement in a transaction of its own. */
+    private static Optional<SQLException> failureOf(Connection connection, String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(sql);
+            if (!connection.getAutoCommit()) {
+                connection.commit();
+            }
+            return Optional.empty();
+        } catch (SQLException e) {
+            if (!connection.getAutoCommit()) {
+                connection.rollback();
+            }
+            return Optional.of(e);
+        }
+    }
+
+    private static SQLException unsupported(String database) {
+        return new SQLFeatureNotSupportedException(
+                "JdbcFence works with SQLite, PostgreSQL, MariaDB, MySQL and H2, not with " + database);
+    }
+
+    /**
      * Checks that the token is not older than any that the resource has seen, and records it. Call this as the first
      * statement of every transaction that reads or writes the resource, and roll back if it throws.
      *
@@ -56,14 +106,14 @@ public final class JdbcFence {
      * that lock. A transaction that has read before the check can fail with {@code SQLITE_BUSY_SNAPSHOT}: roll back,
      * and begin with the check.
      *
-     * <p>On PostgreSQL, create the table beforehand from the bundled {@code postgresql.sql}. The check cannot do so,
+     * <p>On PostgreSQL, create the table beforehand, with {@link #createTable} or the bundled {@code postgresql.sql}. The check cannot do so,
      * because a failed statement aborts the transaction, and concurrent creators would block each other. The table is
      * found through the search path, like the tables that it protects. The check locks the resource's row for the rest
      * of the transaction, and the caller's {@code lock_timeout} limits the wait. Under REPEATABLE READ and
      * SERIALIZABLE, it fails with a serialization failure ({@code 40001}) if another transaction's check has committed
      * since the snapshot: roll back, and repeat the transaction, including the check.
      *
-     * <p>On MariaDB, MySQL and H2, also create the table beforehand from the database's bundled {@code .sql} file,
+     * <p>On MariaDB, MySQL and H2, also create the table beforehand,
      * because creating it here would commit the caller's transaction. The check locks the resource's row for the rest
      * of the transaction, and the caller's {@code innodb_lock_wait_timeout} or {@code LOCK_TIMEOUT} limits the wait.
      * Under REPEATABLE READ, the default of MariaDB and MySQL, the first plain read takes the snapshot, so the check
@@ -166,9 +216,7 @@ public final class JdbcFence {
                 passed = raiseTwice(transaction, name, token);
                 newest = FenceStatements.H2_NEWEST;
             }
-            default ->
-                throw new SQLFeatureNotSupportedException(
-                        "JdbcFence works with SQLite, PostgreSQL, MariaDB, MySQL and H2, not with " + database);
+            default -> throw unsupported(database);
         }
         return passed ? token : Math.max(token + 1, newest(transaction, newest, name));
     }
