@@ -22,8 +22,16 @@ final class CallLocks {
 
     private CallLocks() {}
 
-    /** Returns all locks or none. */
-    static Optional<CallLocks> acquire(LockClient client, LockedMethod method, List<String> names)
+    /** The lock of a recipe that releases it itself. */
+    static CallLocks borrowing(Lease lease) {
+        CallLocks locks = new CallLocks();
+        locks.held.add(new Held(lease, () -> {}));
+        return locks;
+    }
+
+    /** Returns all locks or none. {@code kind} is the method's, except in the retry of a job. */
+    static Optional<CallLocks> acquire(
+            LockClient client, LockedMethod method, LockedMethod.Kind kind, List<String> names)
             throws InterruptedException {
         long end = System.nanoTime() + Nanos.of(method.patience());
         while (true) {
@@ -31,7 +39,8 @@ final class CallLocks {
             boolean keep = false;
             try {
                 for (String name : names) {
-                    Optional<Held> one = acquire(client, method, name, Math.max(0, end - System.nanoTime()));
+                    Optional<Held> one =
+                            acquire(client, method, kind, name, Duration.ofNanos(Math.max(0, end - System.nanoTime())));
                     if (one.isEmpty()) {
                         return Optional.empty();
                     }
@@ -52,23 +61,36 @@ final class CallLocks {
         }
     }
 
-    private static Optional<Held> acquire(LockClient client, LockedMethod method, String name, long patience)
+    private static Optional<Held> acquire(
+            LockClient client, LockedMethod method, LockedMethod.Kind kind, String name, Duration patience)
             throws InterruptedException {
-        Optional<Duration> interval = method.interval();
-        if (interval.isPresent()) {
-            return client.lock(name).tryAcquireAtMostEvery(interval.get()).map(CallLocks::forAnyThread);
+        if (kind == LockedMethod.Kind.AT_MOST_EVERY) {
+            return client.lock(name).tryAcquireAtMostEvery(method.interval()).map(CallLocks::forAnyThread);
+        }
+        if (kind == LockedMethod.Kind.PERMITS) {
+            Optional<Lease> enclosing = CurrentLease.all().stream()
+                    .filter(lease -> !method.returnsStage() && lease.name().startsWith(name + "#permit-"))
+                    .findFirst();
+            return enclosing.isPresent()
+                    ? enclosing.map(lease -> new Held(lease, () -> {}))
+                    : client.permits(name, method.permits())
+                            .tryAcquire(patience)
+                            .map(CallLocks::forAnyThread);
         }
         if (method.returnsStage()) {
-            return client.lock(name).tryAcquire(Duration.ofNanos(patience)).map(CallLocks::forAnyThread);
+            Optional<Lease> lease = switch (kind) {
+                case READ -> client.shared(name).tryAcquireRead(patience);
+                case WRITE -> client.shared(name).tryAcquireWrite(patience);
+                default -> client.lock(name).tryAcquire(patience);
+            };
+            return lease.map(CallLocks::forAnyThread);
         }
-        ThreadLock lock = client.lock(name).asLock();
-        Optional<Lease> enclosing = lock.holdCount() == 0 ? CurrentLease.find(name) : Optional.empty();
-        if (enclosing.isPresent()) {
-            // An enclosing method holds it as a plain lease, and returns after this one.
-            enclosing.get().ensureHeld();
-            return Optional.of(new Held(enclosing.get(), () -> {}));
-        }
-        return lock.tryLock(patience, TimeUnit.NANOSECONDS)
+        ThreadLock lock = switch (kind) {
+            case READ -> client.shared(name).readLock();
+            case WRITE -> client.shared(name).writeLock();
+            default -> client.lock(name).asLock();
+        };
+        return lock.tryLock(patience.toNanos(), TimeUnit.NANOSECONDS)
                 ? Optional.of(new Held(lock.lease(), lock::unlock))
                 : Optional.empty();
     }

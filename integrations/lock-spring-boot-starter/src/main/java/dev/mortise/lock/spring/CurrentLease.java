@@ -1,9 +1,10 @@
 package dev.mortise.lock.spring;
 
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockBody;
 import dev.mortise.lock.spi.Claim;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** The leases of the {@link Locked} methods that this thread is in. Use them for their tokens, and do not release them. */
@@ -44,6 +45,7 @@ public final class CurrentLease {
         for (Frame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
             for (Lease lease : frame.leases()) {
                 if (lease.name().equals(name)
+                        || lease.name().startsWith(name + "#")
                         || (frame.declaredName().equals(name) && frame.leases().size() == 1)) {
                     return lease;
                 }
@@ -52,21 +54,32 @@ public final class CurrentLease {
         throw notLocked("a @Locked method that holds '" + Claim.printable(name) + "'");
     }
 
-    private static IllegalStateException notLocked(String what) {
-        return new IllegalStateException("this thread is not in " + what
-                + "; a call from within the same bean bypasses the lock, so call it through another bean");
+    /**
+     * Runs the body as if it were in a {@link Locked} method with this lease, for unit tests that call a bean without its
+     * proxy. A client of {@link dev.mortise.lock.InMemoryBackend} supplies the lease.
+     */
+    public static <E extends Exception> void runWith(Lease lease, LockBody<E> body) throws E {
+        enter(lease.name().split("[:#]", 2)[0], List.of(lease));
+        try {
+            body.run(lease);
+        } finally {
+            leave();
+        }
     }
 
-    /** The lease with this full name, if an enclosing method holds it. */
-    static Optional<Lease> find(String name) {
+    private static IllegalStateException notLocked(String what) {
+        return new IllegalStateException("this thread is not in " + what
+                + "; a call from within the same bean bypasses the lock, so call it through another bean."
+                + " A unit test can use CurrentLease.runWith");
+    }
+
+    /** The leases of all enclosing methods. */
+    static List<Lease> all() {
+        List<Lease> all = new ArrayList<>();
         for (Frame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
-            for (Lease lease : frame.leases()) {
-                if (lease.name().equals(name)) {
-                    return Optional.of(lease);
-                }
-            }
+            all.addAll(frame.leases());
         }
-        return Optional.empty();
+        return all;
     }
 
     static void enter(String declaredName, List<Lease> leases) {

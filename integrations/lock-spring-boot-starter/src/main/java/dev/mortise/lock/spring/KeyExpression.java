@@ -8,11 +8,18 @@ import java.util.Collection;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.context.expression.BeanFactoryResolver;
 import org.springframework.context.expression.MethodBasedEvaluationContext;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.ParameterNameDiscoverer;
 import org.springframework.expression.ExpressionException;
 import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.BeanReference;
+import org.springframework.expression.spel.ast.CompoundExpression;
+import org.springframework.expression.spel.ast.InlineMap;
+import org.springframework.expression.spel.ast.MethodReference;
+import org.springframework.expression.spel.ast.PropertyOrFieldReference;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
@@ -25,15 +32,24 @@ final class KeyExpression {
     private final Method method;
     private final SpelExpression expression;
 
-    KeyExpression(Method method, String text) {
+    private final BeanFactory beans;
+
+    KeyExpression(Method method, String text, BeanFactory beans) {
         this.method = method;
+        this.beans = beans;
         try {
             expression = new SpelExpressionParser().parseRaw(text);
         } catch (ExpressionException e) {
             throw new IllegalArgumentException(
                     "key is not a Spring expression such as #order.id: " + e.getMessage(), e);
         }
-        List<String> used = variables(expression.getAST()).toList();
+        List<String> used = find(expression.getAST(), VariableReference.class).toList();
+        List<String> usedBeans = find(expression.getAST(), BeanReference.class).toList();
+        for (String bean : usedBeans) {
+            if (!beans.containsBean(bean.replaceAll("^@|'", ""))) {
+                throw new IllegalArgumentException("key uses " + bean + ", but there is no such bean");
+            }
+        }
         List<String> parameters = parameters(method);
         for (String variable : used) {
             if (!parameters.contains(variable) && !variable.equals("#this")) {
@@ -41,16 +57,29 @@ final class KeyExpression {
                         + "; their names need the compiler option -parameters");
             }
         }
-        if (used.isEmpty()) {
+        if (used.isEmpty() && usedBeans.isEmpty()) {
             throw new IllegalArgumentException(
                     "key uses no argument; write #NAME for one, or put constant text in name");
         }
+        requireTargets(expression.getAST());
     }
 
-    private static Stream<String> variables(SpelNode node) {
-        Stream<String> found = node instanceof VariableReference ? Stream.of(node.toStringAST()) : Stream.empty();
+    /** Refuses a property or method without a target. One that follows a dot has one, and so has a projection's. */
+    private static void requireTargets(SpelNode node) {
+        if (node instanceof PropertyOrFieldReference || node instanceof MethodReference) {
+            throw new IllegalArgumentException("key uses " + node.toStringAST()
+                    + ", which belongs to no object; write #NAME for an argument, and quote constant text");
+        }
+        int children = node instanceof CompoundExpression ? 1 : node instanceof InlineMap ? 0 : node.getChildCount();
+        for (int i = 0; i < children; i++) {
+            requireTargets(node.getChild(i));
+        }
+    }
+
+    private static Stream<String> find(SpelNode node, Class<? extends SpelNode> kind) {
+        Stream<String> found = kind.isInstance(node) ? Stream.of(node.toStringAST()) : Stream.empty();
         for (int i = 0; i < node.getChildCount(); i++) {
-            found = Stream.concat(found, variables(node.getChild(i)));
+            found = Stream.concat(found, find(node.getChild(i), kind));
         }
         return found;
     }
@@ -70,8 +99,10 @@ final class KeyExpression {
     List<String> keys(@Nullable Object[] arguments) {
         Object value;
         try {
-            value = expression.getValue(
-                    new MethodBasedEvaluationContext(List.of(), method, arguments, PARAMETER_NAMES));
+            MethodBasedEvaluationContext context =
+                    new MethodBasedEvaluationContext(List.of(), method, arguments, PARAMETER_NAMES);
+            context.setBeanResolver(new BeanFactoryResolver(beans));
+            value = expression.getValue(context);
         } catch (ExpressionException e) {
             throw new IllegalArgumentException(
                     "key " + expression.getExpressionString() + " cannot be evaluated: " + e.getMessage(), e);

@@ -1,45 +1,52 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.Stakes;
 import java.lang.annotation.Documented;
 import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
+import org.springframework.aot.hint.annotation.Reflective;
 
 /**
  * Runs a bean's method while holding a distributed lock. {@link CurrentLease} gives the method its fencing token.
  *
  * <pre>
- * &#64;Locked(name = "order", key = "#order.id")
+ * &#64;Locked(name = "order", key = "#id", fenced = true)
  * &#64;Transactional
- * public void ship(Order order) { ... }
+ * public void ship(long id) { ... }
  * </pre>
  *
- * <p>The lock is taken before the method's own transaction begins, and on the executor's thread for {@code @Async}. If a
- * transaction is already open, the lock is kept until that transaction has completed, and a lost lease prevents its
- * commit. Otherwise a lost lease is a {@link dev.mortise.lock.LeaseLostException} after the method has run.
+ * <p>The lock is taken before the method's own transaction begins, and on the executor's thread for {@code @Async}. If the
+ * method joins an open transaction, the lock is kept until that has completed. A lost lease prevents the commit of that
+ * transaction, and of each one that begins under the lock. It is a {@link dev.mortise.lock.LeaseLostException}, unless
+ * the method is {@link #fenced} and has committed.
  *
- * <p>The lock is reentrant, except for a method that returns a {@code CompletionStage}, which keeps it until the stage
- * completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Methods that are
- * private, static, final, reactive or suspending are refused at start-up.
+ * <p>The lock is reentrant, except for a method that returns a {@code Future} or {@code CompletionStage}, which keeps it
+ * until that completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods
+ * that no proxy intercepts, or whose work would outlive the lock, are refused at start-up.
+ *
+ * <p>At most one of {@link #atMostEvery}, {@link #untilDoneEvery}, {@link #onceFor}, {@link #mode} and {@link #permits} may
+ * be given.
  *
  * <p>All text attributes except {@link #key} may contain {@code ${...}} placeholders.
  */
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)
 @Documented
+@Reflective
 public @interface Locked {
     /** The lock's name, or with a {@link #key} its first part: {@code NAME:KEY}. */
     String name();
 
     /**
-     * A Spring expression over the arguments, such as {@code #order.id} or {@code #p0}. Its value must be text, a number,
+     * A Spring expression over the arguments and beans, such as {@code #order.id} or {@code @tenant.id()}. Its value must be text, a number,
      * a UUID, an enum constant, a boolean or a {@code java.time} value, and is never evaluated itself. A collection or
      * array of up to 32 such values locks all of them, without deadlock.
      */
     String key() default "";
 
-    /** How long to wait for the lock, such as {@code 5s} or {@code 0}. The default is 30 s, or 0 with {@link IfBusy#SKIP}. */
+    /** How long to wait for the lock, such as {@code 5s} or {@code 0}. The default is 30 s, or 0 if a busy call is skipped. */
     String patience() default "";
 
     IfBusy ifBusy() default IfBusy.THROW;
@@ -50,6 +57,48 @@ public @interface Locked {
      * dev.mortise.lock.DistributedLock#tryRunAtMostEvery}. It implies {@link IfBusy#SKIP}, and takes no patience.
      */
     String atMostEvery() default "";
+
+    /**
+     * As {@link #atMostEvery}, but only a call that returned counts. If it throws or its process dies, an instance that is
+     * still waiting, for its {@link #patience}, runs it. The caller must not have a transaction open that the method joins.
+     */
+    String untilDoneEvery() default "";
+
+    /**
+     * Skips the call if one with the same key has returned less than this long ago; see {@link dev.mortise.lock.Once}. A
+     * call that meets a running one waits, and then follows {@link #ifBusy}. The method must return {@code void} or an
+     * {@code Optional}, and the caller must not have a transaction open that it joins.
+     */
+    String onceFor() default "";
+
+    /** {@code READ} and {@code WRITE} use the {@link dev.mortise.lock.SharedLock} of this name. */
+    Mode mode() default Mode.EXCLUSIVE;
+
+    /** Lets this many calls run at a time, 1 to 32; see {@link dev.mortise.lock.Permits}. */
+    int permits() default 0;
+
+    /**
+     * Checks the lease's token with {@link dev.mortise.lock.jdbc.JdbcFence} at the start of the method's transaction, so
+     * that a paused holder cannot commit after a newer one. The method must be {@code @Transactional}, and not read-only.
+     * The table {@code mortise_fence} is created at start-up if it is missing.
+     */
+    boolean fenced() default false;
+
+    /**
+     * One value, which selects the weakest of the configured stores that is strong enough. Without it, the method uses the
+     * default store.
+     */
+    Stakes[] stakes() default {};
+
+    /** Which other holders a call excludes. */
+    enum Mode {
+        /** All holders of the plain lock. */
+        EXCLUSIVE,
+        /** The writers of the shared lock. */
+        READ,
+        /** The readers and writers of the shared lock. */
+        WRITE
+    }
 
     /** What happens if the lock is still held when the patience ends. A store failure is always thrown. */
     enum IfBusy {

@@ -1,17 +1,22 @@
 package dev.mortise.lock.spring;
 
-import dev.mortise.lock.LockClient;
+import io.micrometer.observation.ObservationRegistry;
+import org.aopalliance.aop.Advice;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
-import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
+import org.springframework.cache.interceptor.CacheInterceptor;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
+import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Role;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
@@ -36,17 +41,67 @@ final class LockedConfiguration {
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static LockedValidator mortiseLockedValidator(Environment environment) {
-        return new LockedValidator(environment);
+    static LockedMethods mortiseLockedMethods(Environment environment, BeanFactory beans) {
+        return new LockedMethods(environment, beans);
+    }
+
+    @Bean
+    @Lazy(false)
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static LockedValidator mortiseLockedValidator(ConfigurableListableBeanFactory beans, LockedMethods methods) {
+        return new LockedValidator(beans, methods);
     }
 
     @Bean
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    Advisor mortiseLockedAdvisor(Environment environment, ObjectProvider<LockClient> client) {
-        DefaultPointcutAdvisor advisor = new DefaultPointcutAdvisor(
-                new AnnotationMatchingPointcut(null, Locked.class, true),
-                new LockInterceptor(environment, SingletonSupplier.of(client::getObject)));
-        advisor.setOrder(ORDER);
+    static Transactions mortiseTransactions() {
+        return new Transactions();
+    }
+
+    @Bean
+    Stores mortiseStores(ConfigurableListableBeanFactory beans, Environment environment) {
+        return new Stores(beans, new MortiseProperties(environment));
+    }
+
+    @Bean
+    Fences mortiseFences(BeanFactory beans, Environment environment) {
+        return new Fences(beans, environment);
+    }
+
+    @Bean(GracefulShutdown.BEAN)
+    @Lazy(false)
+    GracefulShutdown shutdown(ConfigurableApplicationContext context) {
+        return new GracefulShutdown(context);
+    }
+
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    Advisor mortiseLockedAdvisor(LockedMethods methods, BeanFactory beans) {
+        return advisor(
+                ORDER,
+                new LockInterceptor(
+                        methods,
+                        SingletonSupplier.of(() -> new LockInterceptor.Parts(
+                                beans.getBean(Stores.class),
+                                beans.getBean(Fences.class),
+                                new StaleEntities(),
+                                beans.getBean(GracefulShutdown.class),
+                                beans.getBeanProvider(ObservationRegistry.class)
+                                        .getIfUnique(() -> ObservationRegistry.NOOP),
+                                beans.getBeanProvider(CacheInterceptor.class).getIfUnique()))));
+    }
+
+    /** Of advisors with the same order, the last one registered is the innermost. */
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    Advisor mortiseInsideTransactionAdvisor() {
+        return advisor(Ordered.LOWEST_PRECEDENCE, new InsideTransaction());
+    }
+
+    private static Advisor advisor(int order, Advice advice) {
+        DefaultPointcutAdvisor advisor =
+                new DefaultPointcutAdvisor(new AnnotationMatchingPointcut(null, Locked.class, true), advice);
+        advisor.setOrder(order);
         return advisor;
     }
 }

@@ -1,114 +1,198 @@
 package dev.mortise.lock.spring;
 
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NEVER;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
+
+import dev.mortise.lock.Stakes;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Option;
 import java.lang.reflect.Method;
-import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionStage;
-import java.util.concurrent.Flow;
-import java.util.concurrent.Future;
-import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
-import org.springframework.core.KotlinDetector;
-import org.springframework.core.ReactiveAdapterRegistry;
-import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.env.Environment;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.ClassUtils;
 
 /** The validated {@link Locked} annotation of one method. */
 final class LockedMethod {
     private static final Duration DEFAULT_PATIENCE = Duration.ofSeconds(30);
     private static final int MOST_KEYS = 32;
-    private static final List<Class<?>> STAGES = List.of(CompletionStage.class, CompletableFuture.class, Future.class);
+    private static final int MOST_PERMITS = 32;
+
+    /** What the annotation asks for. Kinds exclude each other only if they use the same locks in the store. */
+    enum Kind {
+        PLAIN("lock"),
+        AT_MOST_EVERY("lock"),
+        UNTIL_DONE("lock"),
+        ONCE("once"),
+        READ("shared"),
+        WRITE("shared"),
+        PERMITS("permits");
+
+        private final String locks;
+
+        Kind(String locks) {
+            this.locks = locks;
+        }
+
+        /** Whether a success is recorded when the method returns. */
+        boolean recordsSuccess() {
+            return this == UNTIL_DONE || this == ONCE;
+        }
+    }
 
     private final Method method;
+    private final Locked locked;
     private final String name;
     private final @Nullable KeyExpression key;
-    private final @Nullable Duration interval;
+    private final Kind kind;
+    private final Duration interval;
     private final Duration patience;
-    private final boolean skips;
+    private final @Nullable TransactionAttribute transaction;
 
-    /** Returns empty if the method has no such annotation, and throws if it has one that cannot work. */
-    static Optional<LockedMethod> read(Method method, Environment environment) {
-        try {
-            return Optional.ofNullable(AnnotatedElementUtils.findMergedAnnotation(method, Locked.class))
-                    .map(locked -> new LockedMethod(method, locked, environment::resolveRequiredPlaceholders));
-        } catch (IllegalArgumentException e) {
-            throw new MortiseConfigurationException(
-                    describe(method) + ": " + e.getMessage(), "Correct the annotation or its method.", e);
-        }
-    }
-
-    private LockedMethod(Method method, Locked locked, UnaryOperator<String> placeholders) {
+    /** Throws {@link IllegalArgumentException} if the annotation cannot work. */
+    LockedMethod(Method method, Class<?> target, Locked locked, Environment environment, BeanFactory beans) {
         this.method = method;
-        name = Claim.requireName(placeholders.apply(locked.name()));
-        if (name.contains("#{") || name.startsWith("#")) {
-            throw new IllegalArgumentException("name is not an expression; put that part in key");
-        }
-        key = locked.key().isBlank() ? null : new KeyExpression(method, locked.key());
-        interval = duration("atMostEvery", locked.atMostEvery(), placeholders);
-        skips = locked.ifBusy() == Locked.IfBusy.SKIP || interval != null;
-        Duration given = duration("patience", locked.patience(), placeholders);
-        patience = given != null ? given : skips ? Duration.ZERO : DEFAULT_PATIENCE;
-        if (interval != null && !patience.isZero()) {
-            throw new IllegalArgumentException("atMostEvery skips a call whose lock is held; remove patience");
-        }
-        requireSupported(method, skips);
+        this.locked = locked;
+        name = Claim.requireName(environment.resolveRequiredPlaceholders(locked.name()));
+        require(!name.contains("#{") && !name.startsWith("#"), "name is not an expression; put that part in key");
+        key = locked.key().isBlank() ? null : new KeyExpression(method, locked.key(), beans);
+        kind = kindOf(locked);
+        interval = duration("atMostEvery", locked.atMostEvery(), environment)
+                .or(() -> duration("untilDoneEvery", locked.untilDoneEvery(), environment))
+                .or(() -> duration("onceFor", locked.onceFor(), environment))
+                .orElse(Duration.ZERO);
+        patience = duration("patience", locked.patience(), environment)
+                .orElse(skipsIfBusy() ? Duration.ZERO : DEFAULT_PATIENCE);
+        transaction = locked.fenced()
+                ? new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, target)
+                : null;
+        validate();
     }
 
-    private static @Nullable Duration duration(String attribute, String text, UnaryOperator<String> placeholders) {
-        return text.isEmpty() ? null : Option.duration(attribute, "", "").parse(placeholders.apply(text));
+    private static Kind kindOf(Locked locked) {
+        Map<Kind, Boolean> given = Map.of(
+                Kind.AT_MOST_EVERY,
+                !locked.atMostEvery().isEmpty(),
+                Kind.UNTIL_DONE,
+                !locked.untilDoneEvery().isEmpty(),
+                Kind.ONCE,
+                !locked.onceFor().isEmpty(),
+                Kind.READ,
+                locked.mode() == Locked.Mode.READ,
+                Kind.WRITE,
+                locked.mode() == Locked.Mode.WRITE,
+                Kind.PERMITS,
+                locked.permits() != 0);
+        List<Kind> kinds = given.entrySet().stream()
+                .filter(Map.Entry::getValue)
+                .map(Map.Entry::getKey)
+                .toList();
+        require(kinds.size() < 2, "give only one of atMostEvery, untilDoneEvery, onceFor, mode and permits");
+        return kinds.isEmpty() ? Kind.PLAIN : kinds.get(0);
     }
 
-    private static void requireSupported(Method method, boolean skips) {
+    private static Optional<Duration> duration(String attribute, String text, Environment environment) {
+        return text.isEmpty()
+                ? Optional.empty()
+                : Optional.of(Option.duration(attribute, "", "").parse(environment.resolveRequiredPlaceholders(text)));
+    }
+
+    private void validate() {
         Class<?> result = method.getReturnType();
-        if ((method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) != 0) {
-            throw new IllegalArgumentException(
-                    "a proxy cannot intercept a private, static or final method; remove that modifier");
-        }
-        if (KotlinDetector.isSuspendingFunction(method) || (!STAGES.contains(result) && isAsynchronous(result))) {
-            throw new IllegalArgumentException(
-                    "its work would run after the lock is released; return a CompletableFuture or a plain value");
-        }
-        if (skips && result != void.class && result != Optional.class) {
-            throw new IllegalArgumentException("a skipped call has no result; return void or an Optional");
+        require(
+                kind != Kind.AT_MOST_EVERY || patience.isZero(),
+                "atMostEvery skips a call whose lock is held; remove patience");
+        require(!kind.recordsSuccess() || !interval.isZero(), "a success must be remembered for longer than 0");
+        require(
+                (!skipsIfBusy() && kind != Kind.ONCE) || result == void.class || result == Optional.class,
+                "a skipped call has no result; return void or an Optional");
+        require(locked.permits() >= 0 && locked.permits() <= MOST_PERMITS, "permits must be 1 to " + MOST_PERMITS);
+        require(locked.stakes().length < 2, "give only one value for stakes");
+        if (locked.fenced()) {
+            require(kind != Kind.PERMITS, "the holders of permits work at the same time, so they cannot be fenced");
+            require(
+                    transaction != null
+                            && !transaction.isReadOnly()
+                            && !List.of(PROPAGATION_SUPPORTS, PROPAGATION_NOT_SUPPORTED, PROPAGATION_NEVER)
+                                    .contains(transaction.getPropagationBehavior()),
+                    "fenced writes the token in the method's transaction; add @Transactional, without readOnly");
         }
     }
 
-    private static boolean isAsynchronous(Class<?> type) {
-        return Future.class.isAssignableFrom(type)
-                || CompletionStage.class.isAssignableFrom(type)
-                || Flow.Publisher.class.isAssignableFrom(type)
-                || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null;
+    static void require(boolean condition, String problem) {
+        if (!condition) {
+            throw new IllegalArgumentException(problem);
+        }
+    }
+
+    Method method() {
+        return method;
     }
 
     String name() {
         return name;
     }
 
+    Kind kind() {
+        return kind;
+    }
+
     Duration patience() {
         return patience;
     }
 
-    Optional<Duration> interval() {
-        return Optional.ofNullable(interval);
+    /** The duration of {@code atMostEvery}, {@code untilDoneEvery} or {@code onceFor}. */
+    Duration interval() {
+        return interval;
     }
 
-    boolean skips() {
-        return skips;
+    int permits() {
+        return locked.permits();
+    }
+
+    Optional<Stakes> stakes() {
+        return Arrays.stream(locked.stakes()).findFirst();
+    }
+
+    boolean isFenced() {
+        return locked.fenced();
+    }
+
+    /** The qualifier of a fenced method's transaction manager; empty for the default one. */
+    String transactionManager() {
+        return transaction == null ? "" : Objects.requireNonNullElse(transaction.getQualifier(), "");
+    }
+
+    boolean skipsIfBusy() {
+        return locked.ifBusy() == Locked.IfBusy.SKIP || kind == Kind.AT_MOST_EVERY || kind == Kind.UNTIL_DONE;
     }
 
     boolean returnsStage() {
-        return STAGES.contains(method.getReturnType());
+        return ProxyLimits.STAGES.contains(method.getReturnType());
     }
 
     @Nullable
     Object skippedResult() {
         return method.getReturnType() == Optional.class ? Optional.empty() : null;
+    }
+
+    boolean mayShareNameWith(LockedMethod other) {
+        return name.equals(other.name)
+                || (key != null && other.name.startsWith(name + ":"))
+                || (other.key != null && name.startsWith(other.name + ":"));
+    }
+
+    boolean excludes(LockedMethod other) {
+        return kind.locks.equals(other.kind.locks);
     }
 
     /** The locks of one call, in the order in which {@link dev.mortise.lock.LockSet} acquires them. */
@@ -122,9 +206,10 @@ final class LockedMethod {
                     .distinct()
                     .sorted()
                     .toList();
-            if (names.size() > MOST_KEYS || (interval != null && names.size() != 1)) {
+            boolean single = kind == Kind.AT_MOST_EVERY || kind.recordsSuccess();
+            if (names.size() > MOST_KEYS || (single && names.size() != 1)) {
                 throw new IllegalArgumentException("key has " + names.size() + " values, but may have "
-                        + (interval != null ? "only one with atMostEvery" : "at most " + MOST_KEYS));
+                        + (single ? "only one with atMostEvery, untilDoneEvery or onceFor" : "at most " + MOST_KEYS));
             }
             return names;
         } catch (IllegalArgumentException e) {
@@ -132,7 +217,7 @@ final class LockedMethod {
         }
     }
 
-    private static String describe(Method method) {
+    static String describe(Method method) {
         return "@Locked on " + ClassUtils.getQualifiedMethodName(method);
     }
 

@@ -1,49 +1,107 @@
 package dev.mortise.lock.spring;
 
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.LockListener;
 import dev.mortise.lock.micrometer.LockMetrics;
+import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.beans.factory.support.AutowireCandidateQualifier;
+import org.springframework.beans.factory.support.BeanDefinitionRegistry;
+import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.sql.init.dependency.DependsOnDatabaseInitialization;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Condition;
+import org.springframework.context.annotation.ConditionContext;
+import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
 import org.springframework.context.annotation.Lazy;
-import org.springframework.core.env.ConfigurableEnvironment;
+import org.springframework.core.env.Environment;
+import org.springframework.core.type.AnnotatedTypeMetadata;
+import org.springframework.core.type.AnnotationMetadata;
 
 /**
- * Configures a {@link LockClient} from the properties under {@code mortise}, unless the application has one. Every
- * {@link LockListener} bean listens to it. Also enables {@link Locked}, a health indicator and metrics.
+ * Configures a {@link LockClient} from the properties under {@code mortise}, unless the application has one, and one
+ * for each of {@code mortise.stores}. Every {@link LockListener} bean listens to them. Also enables {@link Locked}, a
+ * health indicator, an endpoint and metrics.
  */
-@AutoConfiguration
-@Import({LockedConfiguration.class, HealthConfiguration.class})
+// The order makes the advisor that checks the fence run inside the transaction's.
+@AutoConfiguration(
+        afterName = {
+            "org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration",
+            "org.springframework.boot.transaction.autoconfigure.TransactionAutoConfiguration"
+        })
+@Import({
+    LockedConfiguration.class,
+    HealthConfiguration.class,
+    LocksEndpoint.Registration.class,
+    MortiseAutoConfiguration.NamedClients.class
+})
 public final class MortiseAutoConfiguration {
-    private static final String CLIENT = "mortiseLockClient";
-
     MortiseAutoConfiguration() {}
 
-    @Bean(CLIENT)
+    @Bean(ClientFactory.DEFAULT_CLIENT)
     @ConditionalOnMissingBean
-    @DependsOnDatabaseInitialization
-    LockClient lockClient(
-            ConfigurableEnvironment environment,
-            ConfigurableListableBeanFactory beans,
-            ObjectProvider<LockListener> listeners) {
-        return new ClientFactory(
-                        new MortiseProperties(environment),
-                        beans,
-                        listeners.orderedStream().toList())
-                .connect(CLIENT);
+    @Conditional(NeedsDefaultClient.class)
+    LockClient lockClient(Environment environment, ConfigurableListableBeanFactory beans) {
+        return namedClient("", environment, beans);
     }
+
+    static LockClient namedClient(String store, Environment environment, ConfigurableListableBeanFactory beans) {
+        return new ClientFactory(environment, beans).connect(store);
+    }
+
+    /** Only the clients of a database depend on this, so a migration can use the lock of another store. */
+    @Bean(ClientFactory.DATABASE_INITIALIZED)
+    @DependsOnDatabaseInitialization
+    DatabaseInitialized databaseInitialized() {
+        return new DatabaseInitialized();
+    }
+
+    static final class DatabaseInitialized {}
 
     @Bean
     @Lazy(false)
-    ClientLifecycle mortiseClientLifecycle(ConfigurableEnvironment environment, ConfigurableListableBeanFactory beans) {
-        return new ClientLifecycle(beans, new MortiseProperties(environment).stakes());
+    ClientChecks mortiseClientChecks(Environment environment, ConfigurableListableBeanFactory beans) {
+        return new ClientChecks(beans, new MortiseProperties(environment));
+    }
+
+    static final class NeedsDefaultClient implements Condition {
+        @Override
+        public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
+            MortiseProperties properties = new MortiseProperties(context.getEnvironment());
+            return properties.storeNames().isEmpty()
+                    || !properties.store("").selectors().isEmpty();
+        }
+    }
+
+    static final class NamedClients implements ImportBeanDefinitionRegistrar {
+        private final Environment environment;
+
+        NamedClients(Environment environment) {
+            this.environment = environment;
+        }
+
+        @Override
+        public void registerBeanDefinitions(AnnotationMetadata metadata, BeanDefinitionRegistry registry) {
+            for (String store : new MortiseProperties(environment).storeNames()) {
+                RootBeanDefinition client = new RootBeanDefinition(MortiseAutoConfiguration.class);
+                client.setUniqueFactoryMethodName("namedClient");
+                client.setTargetType(LockClient.class);
+                client.setAutowireMode(AbstractBeanDefinition.AUTOWIRE_CONSTRUCTOR);
+                client.getConstructorArgumentValues().addIndexedArgumentValue(0, store);
+                client.addQualifier(new AutowireCandidateQualifier(Qualifier.class, store));
+                client.setFallback(true);
+                registry.registerBeanDefinition(ClientFactory.beanName(store), client);
+            }
+        }
     }
 
     @Configuration(proxyBeanMethods = false)
@@ -53,6 +111,16 @@ public final class MortiseAutoConfiguration {
         @ConditionalOnMissingBean
         LockMetrics mortiseLockMetrics() {
             return new LockMetrics();
+        }
+
+        /** Gives the meters to the application's own clients too. */
+        @Bean
+        @Lazy(false)
+        SmartInitializingSingleton mortiseMeteredClients(
+                ListableBeanFactory beans, ObjectProvider<LockMetrics> metrics) {
+            return () -> beans.getBeansOfType(LockClient.class).values().stream()
+                    .filter(client -> client.listeners().stream().noneMatch(LockMetrics.class::isInstance))
+                    .forEach(client -> metrics.ifUnique(client::addListener));
         }
     }
 }

@@ -1,0 +1,211 @@
+package dev.mortise.lock.spring;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.LockBody;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
+import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spring.LockedMethod.Kind;
+import io.micrometer.observation.Observation;
+import java.lang.reflect.UndeclaredThrowableException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.ProxyMethodInvocation;
+import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.util.ReflectionUtils;
+
+/** One call of a {@link Locked} method, from the wait for its locks to their release. */
+final class LockedCall {
+    private static final String ATTRIBUTE = LockedCall.class.getName();
+
+    private final LockInterceptor.Parts beans;
+    private final LockClient client;
+    private final LockedMethod method;
+    private final ProxyMethodInvocation call;
+    private final List<String> names;
+    private final CallObservation observation;
+    private final Transactions.Snapshot outer = Transactions.Snapshot.take();
+    private final List<Lease> enclosing = CurrentLease.all();
+    /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
+    private final boolean resumesJob;
+
+    private List<Lease> leases = List.of();
+    private boolean started;
+    private boolean returned;
+    private boolean leftOuterTransaction;
+    private boolean committedBehindFence;
+    private @Nullable Object result;
+
+    LockedCall(LockInterceptor.Parts beans, LockClient client, LockedMethod method, ProxyMethodInvocation call) {
+        this.beans = beans;
+        this.client = client;
+        this.method = method;
+        this.call = call;
+        names = method.lockNames(call.getArguments());
+        observation = new CallObservation(beans.observations(), method.name());
+        LockedCall earlier = of(call);
+        resumesJob = method.kind() == Kind.AT_MOST_EVERY && earlier != null && (earlier.started || earlier.resumesJob);
+        call.setUserAttribute(ATTRIBUTE, this);
+    }
+
+    /** The latest call of this invocation, whose attributes its retries share. */
+    static @Nullable LockedCall of(ProxyMethodInvocation call) {
+        return (LockedCall) call.getUserAttribute(ATTRIBUTE);
+    }
+
+    @Nullable
+    Object run() throws Throwable {
+        Runnable end = beans.shutdown().beginCall();
+        CompletableFuture<?> work = CompletableFuture.completedFuture(null);
+        try {
+            if (method.isFenced()) {
+                beans.fences().prepare(method);
+            }
+            // A job's lock can stay held for an open transaction only as a lease.
+            boolean asRecipe = method.kind().recordsSuccess()
+                    || (method.kind() == Kind.AT_MOST_EVERY && !outer.isOpen() && !resumesJob);
+            if (asRecipe) {
+                return runRecipe();
+            }
+            Optional<CallLocks> locks =
+                    CallLocks.acquire(client, method, resumesJob ? Kind.PLAIN : method.kind(), names);
+            if (locks.isEmpty()) {
+                return skip(Outcome.BUSY);
+            }
+            work = runUnder(locks.get());
+            return result;
+        } catch (Throwable e) {
+            observation.failed(e);
+            if (e instanceof InterruptedException
+                    && !started
+                    && !ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
+                Thread.currentThread().interrupt();
+                throw new CannotAcquireLockException(method + ": interrupted while waiting for the lock", e);
+            }
+            throw e;
+        } finally {
+            CompletableFuture<?> unused = work.whenComplete((value, failure) -> {
+                if (failure != null) {
+                    observation.failed(failure);
+                }
+                observation.stop();
+                end.run();
+            });
+        }
+    }
+
+    private @Nullable Object runRecipe() throws Exception {
+        LockBody<Exception> body = lease -> {
+            try {
+                proceed(CallLocks.borrowing(lease));
+            } catch (Exception | Error e) {
+                throw e;
+            } catch (Throwable e) {
+                throw new UndeclaredThrowableException(e);
+            }
+            returned = true;
+        };
+        String name = names.get(0);
+        try {
+            Outcome outcome = switch (method.kind()) {
+                case ONCE -> client.once(name, method.interval()).run(method.patience(), body);
+                case UNTIL_DONE -> client.job(name).untilDoneEvery(method.interval(), method.patience(), body);
+                default -> client.job(name).atMostEvery(method.interval(), Duration.ZERO, body);
+            };
+            return outcome == Outcome.RAN ? result : skip(outcome);
+        } catch (LeaseLostException e) {
+            if (returned && committedBehindFence) {
+                return result;
+            }
+            throw e;
+        }
+    }
+
+    private @Nullable Object skip(Outcome outcome) {
+        observation.skipped(outcome);
+        if (outcome == Outcome.ALREADY_DONE || (method.skipsIfBusy() && !resumesJob)) {
+            return method.skippedResult();
+        }
+        throw new LockBusyException(
+                method + ": " + names.stream().map(Claim::printable).toList() + " stayed held for "
+                        + method.patience().toMillis() + " ms; retry, or raise patience");
+    }
+
+    /** Returns a future that completes when the method's work has ended. */
+    private CompletableFuture<?> runUnder(CallLocks locks) throws Throwable {
+        try {
+            try {
+                proceed(locks);
+            } finally {
+                if (joinsOuterTransaction()) {
+                    Transactions.keepUntilCompletion(locks);
+                }
+            }
+        } catch (Throwable e) {
+            locks.done().ifPresent(e::addSuppressed);
+            throw e;
+        }
+        Optional<CompletionStage<?>> pending = method.returnsStage() ? Results.stageOf(result) : Optional.empty();
+        if (pending.isPresent()) {
+            CompletableFuture<?> released = Results.releasedAfter(pending.get(), locks);
+            result = released;
+            return released.copy();
+        }
+        Optional<LeaseLostException> lost = locks.done();
+        // The fence has ordered the commit before every newer holder's work, so the caller must not repeat it.
+        if (lost.isPresent() && !committedBehindFence) {
+            throw lost.get();
+        }
+        return CompletableFuture.completedFuture(null);
+    }
+
+    private void proceed(CallLocks locks) throws Throwable {
+        started = true;
+        leases = locks.leases();
+        // Lets asLock() and the LockRegistry re-enter a lock that was taken as a lease.
+        List<ThreadLock> views = new ArrayList<>();
+        for (Lease lease : leases) {
+            if (names.contains(lease.name())) {
+                ThreadLock view = client.lock(lease.name()).asLock();
+                view.lockWith(lease);
+                views.add(view);
+            }
+        }
+        CurrentLease.enter(method.name(), leases);
+        try (Observation.Scope scope = observation.acquired()) {
+            result = Results.evaluated(call.proceed(), call.getMethod().getReturnType());
+        } finally {
+            CurrentLease.leave();
+            views.forEach(ThreadLock::unlock);
+        }
+    }
+
+    private boolean joinsOuterTransaction() {
+        return outer.isOpen() && !leftOuterTransaction;
+    }
+
+    /** Runs directly before the method, inside its transaction. */
+    void beforeMethod() {
+        leftOuterTransaction = outer.isSuspended();
+        if (joinsOuterTransaction() && method.kind().recordsSuccess()) {
+            throw new IllegalTransactionStateException(method + " would count as done before its caller's transaction"
+                    + " commits; call it outside that transaction, or give it propagation REQUIRES_NEW");
+        }
+        if (method.isFenced()) {
+            beans.fences().check(method, leases);
+            Transactions.afterCommit(() -> committedBehindFence = true);
+        }
+        // After the fence, because a paused holder can commit until then.
+        if (!enclosing.containsAll(leases)) {
+            beans.entities().refresh(method, outer, joinsOuterTransaction());
+        }
+    }
+}
