@@ -117,4 +117,22 @@ class ThreadLockProperties extends VirtualTimeProperty {
             reentries += depth;
         }
     }
+
+    @Test
+    void aLeaseThatTheCallerHasIsReenteredAndNotReleased() throws Exception {
+        try (LockClient client = LockClient.builder(new InMemoryBackend()).build();
+                Lease lease = client.lock("a").acquire()) {
+            ThreadLock view = client.lock("a").asLock();
+            assertThatThrownBy(() -> client.lock("b").asLock().lockWith(lease))
+                    .isInstanceOf(IllegalArgumentException.class);
+            view.lockWith(lease);
+            assertThat(view.tryLock()).isTrue();
+            assertThat(view.lease()).isSameAs(lease);
+            view.unlock();
+            view.unlock();
+
+            assertThat(view.holdCount()).isZero();
+            assertThat(lease.isHeld()).isTrue();
+        }
+    }
 }

@@ -175,6 +175,9 @@ class AutoConfigurationTest {
                 "mortise.uri=redis://:hunter2@cache | lock-redis",
                 "mortise.uri=URI mortise.options.leese=5s | leese",
                 "mortise.data-source=pool mortise.options.lease=soon | lease",
+                "mortise.stores.sure.url=redis://:hunter2@cache | mortise.stores.sure.url is unknown",
+                "mortise.stores.sure.options.lease=5s | Set either mortise.stores.sure.uri",
+                "mortise.uri=URI mortise.test-mode=perhaps | mortise.test-mode is invalid",
                 "mortise.uri=URI mortise.stakes=huge | low, medium or high",
                 "mortise.uri=URI mortise.stakes=high | etcd or ZooKeeper"
             })

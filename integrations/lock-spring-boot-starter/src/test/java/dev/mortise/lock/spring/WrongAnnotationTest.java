@@ -4,13 +4,26 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockClient;
+import jakarta.annotation.PostConstruct;
+import jakarta.annotation.PreDestroy;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.util.concurrent.Callable;
 import java.util.concurrent.Flow;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.aop.framework.AopInfrastructureBean;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.annotation.Bean;
+import org.springframework.http.ResponseEntity;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.web.context.request.async.DeferredResult;
 
 class WrongAnnotationTest {
     static class Private {
@@ -62,6 +75,92 @@ class WrongAnnotationTest {
         public void work() {}
     }
 
+    @Retention(RetentionPolicy.RUNTIME)
+    @Locked(name = "nightly")
+    @interface Nightly {}
+
+    static class AtStartUp {
+        @PostConstruct
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    static class AtShutdown {
+        @PreDestroy
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    static class Deferred {
+        @Locked(name = "a")
+        public Callable<String> work() {
+            return () -> "";
+        }
+    }
+
+    static class WrappedResult {
+        @Locked(name = "a")
+        public ResponseEntity<DeferredResult<String>> work() {
+            return null;
+        }
+    }
+
+    static class FunctionBean {
+        @Bean
+        @Locked(name = "a")
+        public Consumer<String> work() {
+            return text -> {};
+        }
+    }
+
+    static class UnknownBean {
+        @Locked(name = "a", key = "@absent.id()")
+        public void work() {}
+    }
+
+    static class UnquotedText {
+        @Locked(name = "a", key = "#id + suffix")
+        public void work(int id) {}
+    }
+
+    static class FencedWithoutTransaction {
+        @Locked(name = "a", fenced = true)
+        public void work() {}
+    }
+
+    static class FencedReadOnly {
+        @Locked(name = "a", fenced = true)
+        @Transactional(readOnly = true)
+        public void work() {}
+    }
+
+    static class TwoKinds {
+        @Locked(name = "a", permits = 2, onceFor = "1h")
+        public void work() {}
+    }
+
+    static class Twice {
+        @Nightly
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    static class NotInInterface implements Supplier<String> {
+        @Override
+        @Locked(name = "a")
+        public String get() {
+            return "";
+        }
+
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    static class Infrastructure implements AopInfrastructureBean {
+        @Locked(name = "a")
+        public void work() {}
+    }
+
     static Stream<Arguments> mistakes() {
         return Stream.of(
                 Arguments.of(Private.class, "remove that modifier"),
@@ -72,7 +171,20 @@ class WrongAnnotationTest {
                 Arguments.of(NoParameter.class, "write #NAME"),
                 Arguments.of(ExpressionInName.class, "put that part in key"),
                 Arguments.of(NoUnit.class, "patience"),
-                Arguments.of(WaitsForAnInterval.class, "remove patience"));
+                Arguments.of(WaitsForAnInterval.class, "remove patience"),
+                Arguments.of(AtStartUp.class, "not on its proxy"),
+                Arguments.of(AtShutdown.class, "not on its proxy"),
+                Arguments.of(Deferred.class, "after the lock is released"),
+                Arguments.of(WrappedResult.class, "after the lock is released"),
+                Arguments.of(FunctionBean.class, "not its calls"),
+                Arguments.of(UnknownBean.class, "no such bean"),
+                Arguments.of(UnquotedText.class, "quote constant text"),
+                Arguments.of(FencedWithoutTransaction.class, "add @Transactional"),
+                Arguments.of(FencedReadOnly.class, "without readOnly"),
+                Arguments.of(TwoKinds.class, "only one of"),
+                Arguments.of(Twice.class, "only one of its annotations"),
+                Arguments.of(NotInInterface.class, "methods of its interfaces"),
+                Arguments.of(Infrastructure.class, "has no proxy"));
     }
 
     @ParameterizedTest
@@ -86,5 +198,19 @@ class WrongAnnotationTest {
                 .withBean(bean)
                 .run(context ->
                         assertThat(context).getFailure().hasMessageContainingAll(bean.getName() + ".work", remedy));
+    }
+
+    static class Initialized {
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    @Test
+    void anInitMethodIsRefused() {
+        Fixture.starter()
+                .withPropertyValues("mortise.test-mode=true")
+                .withBean(
+                        "bean", Initialized.class, Initialized::new, definition -> definition.setInitMethodName("work"))
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("not on its proxy"));
     }
 }

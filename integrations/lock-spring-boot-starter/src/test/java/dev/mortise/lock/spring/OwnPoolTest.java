@@ -1,0 +1,92 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.LockClient;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.SQLException;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+
+/** The connections that Mortise uses for {@code mortise.data-source}. */
+class OwnPoolTest extends Fixture {
+    @TempDir
+    private Path folder;
+
+    private HikariDataSource pool() {
+        HikariDataSource pool = new HikariDataSource();
+        pool.setJdbcUrl("jdbc:h2:file:" + folder.resolve("h2"));
+        pool.setUsername("app");
+        pool.setPassword("first");
+        pool.setMaximumPoolSize(1);
+        pool.setMetricRegistry(new SimpleMeterRegistry());
+        return pool;
+    }
+
+    private static ApplicationContextRunner over(DataSource bean) {
+        return starter()
+                .withBean("dataSource", DataSource.class, () -> bean)
+                .withPropertyValues("mortise.data-source=dataSource");
+    }
+
+    @Test
+    void locksWorkWhileTheApplicationHasEveryConnectionAndAreClosedWithTheClient() throws SQLException {
+        try (HikariDataSource pool = pool()) {
+            over(new TransactionAwareDataSourceProxy(pool)).run(context -> {
+                try (Connection taken = pool.getConnection()) {
+                    assertThat(context.getBean(LockClient.class).lock("a").tryRun(lease -> {}))
+                            .isTrue();
+                }
+            });
+            assertThat(log.containing("shares the connections")).isEmpty();
+            assertThat(new JdbcTemplate(pool)
+                            .queryForObject("SELECT COUNT(*) FROM INFORMATION_SCHEMA.SESSIONS", Integer.class))
+                    .isOne();
+        }
+    }
+
+    @Test
+    void aWrapperThatLeadsElsewhereIsSharedWithAWarning() {
+        try (HikariDataSource pool = pool()) {
+            DataSource elsewhere = new DelegatingDataSource(pool) {
+                @Override
+                public Connection getConnection() throws SQLException {
+                    return DriverManager.getConnection("jdbc:h2:file:" + folder.resolve("other"));
+                }
+            };
+            over(elsewhere)
+                    .run(context -> context.getBean(LockClient.class).lock("a").run(lease -> {}));
+
+            assertThat(new JdbcTemplate(elsewhere).queryForList("SELECT name FROM mortise_lock", String.class))
+                    .contains("a");
+            assertThat(log.containing("shares the connections"))
+                    .singleElement()
+                    .asString()
+                    .contains("wrapper", "mortise.uri");
+        }
+    }
+
+    @Test
+    void anotherKindOfDataSourceIsSharedWithAWarningUnlessThatIsAskedFor() {
+        ApplicationContextRunner runner = over(new DriverManagerDataSource("jdbc:h2:file:" + folder.resolve("h2")));
+        runner.withPropertyValues("mortise.connections=0")
+                .run(context -> assertThat(context).hasNotFailed());
+        assertThat(log.containing("shares the connections")).isEmpty();
+
+        runner.run(context -> context.getBean(LockClient.class).lock("a").run(lease -> {}));
+        assertThat(log.containing("shares the connections"))
+                .singleElement()
+                .asString()
+                .contains("HikariCP");
+    }
+}

@@ -1,0 +1,244 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Ports;
+import dev.mortise.lock.Stakes;
+import dev.mortise.lock.micrometer.LockMetrics;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.h2.tools.Server;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.mockito.Mockito;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.beans.factory.annotation.Qualifier;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.boot.actuate.health.Health;
+import org.springframework.boot.actuate.health.HealthIndicator;
+import org.springframework.boot.actuate.health.Status;
+import org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration;
+import org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration;
+import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.core.env.SystemEnvironmentPropertySource;
+import org.springframework.transaction.annotation.Transactional;
+
+/** Several stores, the test mode, and a store that is down at start-up. */
+class StoresTest extends Fixture {
+    static class Medium {
+        @Locked(name = "a", stakes = Stakes.MEDIUM)
+        public String work() {
+            return CurrentLease.get().toString();
+        }
+    }
+
+    static class High {
+        @Locked(name = "b", stakes = Stakes.HIGH, fenced = true)
+        @Transactional
+        public void work() {}
+    }
+
+    static class Unstated {
+        @Locked(name = "c")
+        public String work() {
+            return CurrentLease.get().toString();
+        }
+    }
+
+    static class SameName {
+        @Locked(name = "a")
+        public void work() {}
+    }
+
+    static class SameNameOtherKind {
+        @Locked(name = "c", permits = 2)
+        public void work() {}
+    }
+
+    static class Injected {
+        @Autowired
+        LockClient standard;
+
+        @Autowired
+        @Qualifier("sure")
+        LockClient sure;
+    }
+
+    @TempDir
+    private Path folder;
+
+    private String sqlite(String file) {
+        return "jdbc:sqlite:" + folder.resolve(file);
+    }
+
+    private ApplicationContextRunner withNamedStore() {
+        return application()
+                .withPropertyValues(
+                        "mortise.stores.sure.uri=" + sqlite("sure.db"), "mortise.stores.sure.options.lease=20s");
+    }
+
+    @Test
+    void stakesChooseTheStoreAndEveryClientIsObserved() {
+        withNamedStore()
+                .withBean(Medium.class)
+                .withBean(Unstated.class)
+                .withBean(Injected.class)
+                .run(context -> {
+                    assertThat(context.getBean(Medium.class).work()).contains("sure.db");
+                    assertThat(context.getBean(Unstated.class).work()).endsWith(store.toString());
+                    Injected injected = context.getBean(Injected.class);
+                    assertThat(injected.standard).isSameAs(client);
+                    assertThat(injected.sure.lease()).hasSeconds(20);
+                    assertThat(List.of(client, injected.sure))
+                            .allSatisfy(each ->
+                                    assertThat(each.listeners()).containsExactly(context.getBean(LockMetrics.class)));
+
+                    injected.sure.close();
+                    Health health = context.getBean(HealthIndicator.class).health();
+                    assertThat(health.getStatus()).isEqualTo(Status.DOWN);
+                    assertThat(health.getDetails()).hasSize(2).containsKey("sureLockClient");
+                });
+    }
+
+    @Test
+    void methodsThatWouldNotExcludeEachOtherFailAtStartUp() {
+        withNamedStore()
+                .withBean(Medium.class)
+                .withBean("lazy", SameName.class, SameName::new, definition -> definition.setLazyInit(true))
+                .run(context -> assertThat(context)
+                        .getFailure()
+                        .hasMessageContainingAll("Medium.work", "SameName.work", "sure.db"));
+        application()
+                .withBean(Unstated.class)
+                .withBean(SameNameOtherKind.class)
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("different kinds"));
+        withNamedStore()
+                .withBean(High.class)
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("etcd or ZooKeeper"));
+    }
+
+    @Test
+    void namedStoresNeedNoDefaultOne() {
+        Map<String, Object> variables =
+                Map.of("MORTISE_STORES_B_URI", sqlite("b.db"), "MORTISE_STORES_A_URI", sqlite("a.db"));
+        starter()
+                .withInitializer(context -> context.getEnvironment()
+                        .getPropertySources()
+                        .addFirst(new SystemEnvironmentPropertySource("test-systemEnvironment", variables)))
+                .withBean(Unstated.class)
+                .run(context ->
+                        assertThat(context.getBean(Unstated.class).work()).contains("a.db"));
+    }
+
+    @Test
+    void aBeanThatReplacesTheConfiguredStoreIsLogged() {
+        application()
+                .withPropertyValues("mortise.uri=" + sqlite("a.db"))
+                .run(context -> assertThat(context).hasSingleBean(LockClient.class));
+        assertThat(log.containing("replaces the client of mortise.uri")).hasSize(1);
+
+        starter()
+                .withPropertyValues("mortise.uri=" + sqlite("a.db"))
+                .withBean(
+                        "second",
+                        LockClient.class,
+                        () -> rival,
+                        definition -> ((AbstractBeanDefinition) definition).setDefaultCandidate(false))
+                .withBean(Unstated.class)
+                .run(context ->
+                        assertThat(context.getBean(Unstated.class).work()).contains("a.db"));
+        assertThat(log.containing("replaces the client")).hasSize(1);
+    }
+
+    @Test
+    void theTestModeSatisfiesAnyStakesOnAnEmbeddedDatabase() {
+        ApplicationContextRunner embedded = starter(
+                        DataSourceAutoConfiguration.class,
+                        DataSourceTransactionManagerAutoConfiguration.class,
+                        TransactionAutoConfiguration.class)
+                .withPropertyValues(
+                        "mortise.data-source=dataSource",
+                        "mortise.stakes=high",
+                        "mortise.stores.sure.uri=etcd://absent.invalid")
+                .withBean(High.class);
+        embedded.run(context -> assertThat(context).getFailure().hasMessageContaining("mortise.test-mode=true"));
+
+        // The second context uses the fence of the first.
+        for (int i = 0; i < 2; i++) {
+            embedded.withPropertyValues(
+                            "mortise.test-mode=true", "spring.datasource.url=jdbc:h2:file:" + folder.resolve("h2"))
+                    .run(context -> context.getBean(High.class).work());
+        }
+        assertThat(log.containing("test-mode is on")).hasSize(4);
+    }
+
+    @Test
+    void mocksStartAndALockedCallNamesTheTestMode() {
+        starter()
+                .withBean(LockClient.class, () -> Mockito.mock(LockClient.class))
+                .withBean(Medium.class)
+                .withInitializer(
+                        context -> context.getBeanFactory().registerSingleton("mock", Mockito.mock(Unstated.class)))
+                .run(context -> assertThatThrownBy(context.getBean(Medium.class)::work)
+                        .hasMessageContaining("mortise.test-mode=true"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aStoreThatIsDownAtStartUpIsConnectedLater(boolean byDataSource) {
+        int port = Ports.free();
+        String url = "jdbc:h2:tcp://127.0.0.1:" + port + "/" + folder.resolve("h2");
+        ApplicationContextRunner runner = starter(DataSourceAutoConfiguration.class)
+                .withPropertyValues(
+                        "spring.datasource.url=" + url,
+                        byDataSource ? "mortise.data-source=dataSource" : "mortise.uri=" + url)
+                .withBean(Medium.class);
+        runner.run(context -> assertThat(context).getFailure().hasMessageContaining("mortise.fail-fast=false"));
+        runner.withPropertyValues("mortise.fail-fast=false", "mortise.stakes=high")
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("etcd or ZooKeeper"));
+
+        runner.withPropertyValues("mortise.fail-fast=false").run(context -> {
+            HealthIndicator indicator = context.getBean(HealthIndicator.class);
+            assertThat(indicator.health().getStatus()).isEqualTo(Status.DOWN);
+            assertThatThrownBy(context.getBean(LockClient.class).lock("a")::tryAcquire)
+                    .isInstanceOf(LockStoreException.class);
+
+            Server server = Server.createTcpServer("-tcpPort", String.valueOf(port), "-ifNotExists")
+                    .start();
+            try {
+                assertThat(context.getBean(Medium.class).work()).contains("'a'");
+                assertThat(indicator.health().getStatus()).isEqualTo(Status.UP);
+                context.close();
+            } finally {
+                server.stop();
+            }
+        });
+    }
+
+    @Test
+    void theEndpointIsExposedOnRequestAndShowsNoOwner() {
+        application().run(context -> assertThat(context).doesNotHaveBean(LocksEndpoint.class));
+        LockClient other = LockClient.builder(store).label("web-1").build();
+        starter()
+                .withBean("locks", LockClient.class, () -> other)
+                .withPropertyValues(
+                        "spring.jmx.enabled=true",
+                        "management.endpoints.jmx.exposure.include=mortise",
+                        "management.health.defaults.enabled=false")
+                .run(context -> other.all("seat/1", "order").run(leases -> {
+                    assertThat(context.getBean(LocksEndpoint.class)
+                                    .withPrefix("seat", "1")
+                                    .toString())
+                            .contains("label=web-1, name=seat/1", "state=held")
+                            .doesNotContain("order", "~");
+                    assertThat(context).doesNotHaveBean(HealthIndicator.class);
+                }));
+    }
+}

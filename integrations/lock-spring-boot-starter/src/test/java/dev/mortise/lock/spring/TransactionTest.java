@@ -1,0 +1,187 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.jdbc.StaleTokenException;
+import java.util.List;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
+import org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration;
+import org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration;
+import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionTemplate;
+
+/** The balance of an account, with Boot's transaction manager for JDBC. */
+class TransactionTest extends Fixture {
+    static class Bank {
+        @Locked(name = "account")
+        @Transactional
+        public void plain(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "account")
+        public void withoutTransaction(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "account", fenced = true)
+        @Transactional
+        public void fenced(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "account", key = "#ids", fenced = true)
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void separately(List<Integer> ids, Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "rates", mode = Locked.Mode.READ, fenced = true)
+        @Transactional
+        public void read() {}
+
+        @Locked(name = "rates", mode = Locked.Mode.WRITE, fenced = true)
+        @Transactional
+        public void write() {}
+
+        @Locked(name = "payment", key = "#id", onceFor = "1h", fenced = true)
+        @Transactional
+        public void pay(int id, Runnable work) {
+            work.run();
+        }
+    }
+
+    private Bank bank;
+    private JdbcTemplate jdbc;
+    private TransactionTemplate transaction;
+
+    private void run(Runnable scenario) {
+        application(
+                        DataSourceAutoConfiguration.class,
+                        DataSourceTransactionManagerAutoConfiguration.class,
+                        TransactionAutoConfiguration.class)
+                .withBean(Bank.class)
+                .run(context -> {
+                    bank = context.getBean(Bank.class);
+                    jdbc = new JdbcTemplate(context.getBean(DataSource.class));
+                    transaction = context.getBean(TransactionTemplate.class);
+                    jdbc.execute("CREATE TABLE account AS SELECT 0 AS balance");
+                    scenario.run();
+                });
+    }
+
+    private void deposit() {
+        jdbc.update("UPDATE account SET balance = balance + 1");
+    }
+
+    private int balance() {
+        return jdbc.queryForObject("SELECT balance FROM account", Integer.class);
+    }
+
+    private void depositAndLoseLease() {
+        deposit();
+        loseLease();
+    }
+
+    private void depositAndLoseLeaseAfterCommit() {
+        deposit();
+        Transactions.afterCommit(this::loseLease);
+    }
+
+    @Test
+    void aTransactionThatBeginsUnderALostLockRollsBack() {
+        run(() -> {
+            assertThatThrownBy(() -> bank.plain(this::depositAndLoseLease)).isInstanceOf(LeaseLostException.class);
+            assertThatThrownBy(() -> bank.withoutTransaction(
+                            () -> transaction.executeWithoutResult(status -> depositAndLoseLease())))
+                    .isInstanceOf(LeaseLostException.class);
+            assertThat(balance()).isZero();
+
+            bank.plain(this::deposit);
+            assertThat(balance()).isOne();
+        });
+    }
+
+    @Test
+    void aStaleTokenIsRefusedBeforeTheMethodRuns() {
+        run(() -> {
+            bank.fenced(() -> assertThat(jdbc.queryForObject("SELECT token FROM mortise_fence", Long.class))
+                    .isEqualTo(CurrentLease.get().token()));
+            jdbc.update("UPDATE mortise_fence SET token = token + 1000");
+
+            assertThatThrownBy(() -> bank.fenced(() -> {
+                        throw new AssertionError("it ran");
+                    }))
+                    .isInstanceOf(StaleTokenException.class);
+            assertThat(isHeld("account")).isFalse();
+        });
+    }
+
+    @Test
+    void everyKeyAndBothModesAreFenced() {
+        run(() -> {
+            bank.separately(List.of(2, 1), this::deposit);
+            bank.write();
+            bank.read();
+
+            assertThat(jdbc.queryForList(
+                            "SELECT resource FROM mortise_fence ORDER BY token DESC, resource", String.class))
+                    .containsExactly("rates#shared", "account:1", "account:2", "rates#shared written");
+        });
+    }
+
+    @Test
+    void aFencedCommitIsAcknowledgedWhateverHappensToTheLeaseAfterwards() {
+        run(() -> {
+            bank.fenced(this::depositAndLoseLeaseAfterCommit);
+            bank.pay(1, this::depositAndLoseLeaseAfterCommit);
+            assertThat(balance()).isEqualTo(2);
+
+            assertThatThrownBy(() -> bank.plain(this::depositAndLoseLeaseAfterCommit))
+                    .isInstanceOf(LeaseLostException.class);
+        });
+    }
+
+    @Test
+    void onlyAMethodThatJoinsTheOpenTransactionKeepsItsLock() {
+        run(() -> transaction.executeWithoutResult(status -> {
+            bank.separately(List.of(1), this::deposit);
+            assertThat(isHeld("account:1")).isFalse();
+
+            bank.fenced(this::deposit);
+            assertThat(isHeld("account")).isTrue();
+        }));
+    }
+
+    @Test
+    void workIsDoneOnlyWhenItsTransactionHasCommitted() {
+        run(() -> {
+            assertThatThrownBy(() -> transaction.executeWithoutResult(status -> bank.pay(1, this::deposit)))
+                    .hasMessageContaining("REQUIRES_NEW");
+            assertThatThrownBy(() -> bank.pay(1, () -> {
+                        deposit();
+                        throw new ArithmeticException();
+                    }))
+                    .isInstanceOf(ArithmeticException.class);
+            assertThat(balance()).isZero();
+
+            bank.pay(1, this::deposit);
+            bank.pay(1, this::deposit);
+            bank.pay(2, this::deposit);
+            assertThat(balance()).isEqualTo(2);
+        });
+    }
+
+    @Test
+    void fencingWithoutATransactionManagerFailsAtStartUp() {
+        application()
+                .withBean(Bank.class)
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("no transaction manager"));
+    }
+}
