@@ -6,12 +6,16 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import net.javacrumbs.shedlock.core.AbstractSimpleLock;
+import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
@@ -23,8 +27,17 @@ final class LeaseLock extends AbstractSimpleLock {
     private record Held(
             DistributedLock lock, Lease lease, ScheduledExecutorService timer, CompletableFuture<Void> ended) {
         void end() {
-            ended.complete(null);
-            lease.close();
+            try {
+                if (lease.isHeld()) {
+                    // Skips a caller that arrived during this run, however late its request gets the lock.
+                    lock.skipFor(Duration.ZERO);
+                }
+            } catch (LockStoreException | IllegalStateException e) {
+                LOG.log(Level.DEBUG, "the end of a ShedLock task was not marked", e);
+            } finally {
+                ended.complete(null);
+                lease.close();
+            }
         }
     }
 
@@ -35,7 +48,7 @@ final class LeaseLock extends AbstractSimpleLock {
     private LeaseLock(LockConfiguration configuration, Held held) {
         super(configuration);
         this.held = held;
-        long most = Nanos.of(configuration.getLockAtMostFor());
+        long most = Nanos.of(fromNow(configuration, configuration.getLockAtMostFor()));
         end = System.nanoTime() + most;
         timeout = held.timer().schedule(held::end, most, TimeUnit.NANOSECONDS);
     }
@@ -43,12 +56,19 @@ final class LeaseLock extends AbstractSimpleLock {
     static SimpleLock start(
             LockConfiguration configuration, DistributedLock lock, Lease lease, ScheduledExecutorService timer) {
         Held held = new Held(lock, lease, timer, new CompletableFuture<>());
-        lease.onLoss(loss -> {
-            LOG.log(Level.WARNING, "a ShedLock task is running without its lock: " + loss);
-            // A closing client releases a lock when its loss callbacks return, so this callback waits for the task.
-            held.ended().join();
-        });
+        // A closing client releases a lock when its loss callbacks return, so this callback waits for the task.
+        lease.onLoss(loss -> held.ended().join());
         return new LeaseLock(configuration, held);
+    }
+
+    /**
+     * ShedLock counts a hold from the configuration's creation, or with the database's time from the request. This
+     * counts from the later of the two.
+     */
+    static Duration fromNow(LockConfiguration configuration, Duration hold) {
+        Instant created = configuration.getLockAtLeastUntil().minus(configuration.getLockAtLeastFor());
+        Duration rest = hold.plusMillis(Math.max(0, ChronoUnit.MILLIS.between(ClockProvider.now(), created)));
+        return rest.isNegative() ? Duration.ZERO : rest;
     }
 
     static LockException translate(RuntimeException failure) {
@@ -63,7 +83,7 @@ final class LeaseLock extends AbstractSimpleLock {
 
     @Override
     protected Optional<SimpleLock> doExtend(LockConfiguration extension) {
-        if (isValid() && !extension.getLockAtLeastFor().isZero()) {
+        if (isValid() && extension.getLockAtLeastFor().compareTo(Duration.ZERO) > 0) {
             try {
                 held.lock().skipFor(extension.getLockAtLeastFor());
             } catch (LockStoreException e) {

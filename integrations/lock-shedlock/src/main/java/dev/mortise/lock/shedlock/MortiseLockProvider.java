@@ -1,13 +1,17 @@
 package dev.mortise.lock.shedlock;
 
 import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockException;
 import dev.mortise.lock.internal.Threads;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -18,6 +22,8 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * <p>{@code lockAtLeastFor} is the name's {@linkplain DistributedLock#mark() mark}, which outlasts the process. The lock
  * itself is a renewed lease that is released after {@code lockAtMostFor}. So a holder that crashes, or cannot reach the
  * store, loses it after one lease of the client, which may be earlier or later than {@code lockAtMostFor}.
+ *
+ * <p>Otherwise it skips wherever ShedLock's JDBC provider does. For that, the end of each run raises the mark too.
  *
  * <p>Instances that use another provider are not excluded, so switch all of them together.
  */
@@ -43,13 +49,26 @@ public final class MortiseLockProvider implements ExtensibleLockProvider {
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
         DistributedLock lock = client.lock(configuration.getName());
         try {
-            return lock.tryAcquireAtMostEvery(configuration.getLockAtLeastFor())
+            return acquire(lock, LeaseLock.fromNow(configuration, configuration.getLockAtLeastFor()))
                     .map(lease -> LeaseLock.start(configuration, lock, lease, timer));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return Optional.empty();
         } catch (LockException e) {
             throw LeaseLock.translate(e);
+        }
+    }
+
+    /** A job refuses a mark that is far ahead of its own interval, where ShedLock skips. */
+    private static Optional<Lease> acquire(DistributedLock lock, Duration atLeast) throws InterruptedException {
+        try {
+            return lock.tryAcquireAtMostEvery(atLeast);
+        } catch (IllegalStateException e) {
+            if (lock.mark().filter(ClockProvider.now()::isBefore).isEmpty()) {
+                throw e;
+            }
+            System.getLogger("dev.mortise.lock").log(Level.WARNING, "a ShedLock task is skipped: " + e.getMessage());
+            return Optional.empty();
         }
     }
 }

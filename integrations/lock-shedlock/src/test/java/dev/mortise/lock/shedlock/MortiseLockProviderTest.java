@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LogLines;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
@@ -55,6 +56,20 @@ class MortiseLockProviderTest {
         SimpleLock running = provider.lock(job(Duration.ZERO)).orElseThrow();
         client.close();
         assertThat(running.extend(Duration.ofHours(1), Duration.ZERO)).isEmpty();
+    }
+
+    @Test
+    void aLostLockIsLoggedOnce() {
+        try (LogLines log = new LogLines();
+                LockClient brief =
+                        LockClient.builder(store).lease(Duration.ofSeconds(1)).build()) {
+            SimpleLock running =
+                    new MortiseLockProvider(brief).lock(job(Duration.ZERO)).orElseThrow();
+            assertThat(store.evict("job")).isTrue();
+            await().during(Duration.ofMillis(200))
+                    .until(() -> log.containing("job").size() == 1);
+            running.unlock();
+        }
     }
 
     @Test
