@@ -18,6 +18,8 @@ import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.HostAndPort;
 
@@ -81,6 +83,20 @@ public final class RedisProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
+        return connect(uri, context, null);
+    }
+
+    /**
+     * As {@link #open(StoreUri, BackendContext)}, but always with TLS, and with a framework's keys and certificates in
+     * place of the options {@code trust} and {@code identity}. The server's host name is always verified.
+     *
+     * @param restrictions the protocols and cipher suites to allow, where they are set
+     */
+    public LockBackend open(StoreUri uri, BackendContext context, SSLContext tls, SSLParameters restrictions) {
+        return connect(uri, context, new TlsSockets(tls.getSocketFactory(), restrictions, false));
+    }
+
+    private LockBackend connect(StoreUri uri, BackendContext context, @Nullable TlsSockets given) {
         if (!schemes().containsKey(uri.scheme())) {
             throw new IllegalArgumentException("scheme " + uri.scheme()
                     + " is not supported; expected redis, rediss, redis+sentinel or redis+cluster");
@@ -97,7 +113,7 @@ public final class RedisProvider implements BackendProvider {
         if (uri.user().isPresent() && uri.password().isEmpty()) {
             throw new IllegalArgumentException("user is given without a password");
         }
-        TlsSockets sockets = tls == null ? null : new TlsSockets(tls);
+        TlsSockets sockets = given != null || tls == null ? given : new TlsSockets(tls);
         Duration timeout = context.callTimeout();
         String host = hosts.get(0).getHost();
         ClientConfig config = new ClientConfig(

@@ -15,11 +15,18 @@ import javax.net.ssl.SSLSocketFactory;
  */
 public final class TlsSockets extends SSLSocketFactory {
     private final SSLSocketFactory factory;
+    private final SSLParameters restrictions;
     private final TlsFailures failures;
 
     public TlsSockets(TlsOptions options) {
-        factory = options.socketFactory();
-        failures = new TlsFailures(options.identity().isPresent(), "redis:// or tls=false");
+        this(options.socketFactory(), new SSLParameters(), options.identity().isPresent());
+    }
+
+    /** @param restrictions the protocols and cipher suites to allow, where they are set */
+    public TlsSockets(SSLSocketFactory factory, SSLParameters restrictions, boolean hasIdentity) {
+        this.factory = factory;
+        this.restrictions = restrictions;
+        failures = new TlsFailures(hasIdentity, "redis:// or tls=false");
     }
 
     TlsFailures failures() {
@@ -29,6 +36,7 @@ public final class TlsSockets extends SSLSocketFactory {
     @Override
     public Socket createSocket(Socket plain, String host, int port, boolean autoClose) throws IOException {
         SSLSocket socket = (SSLSocket) factory.createSocket(plain, host, port, autoClose);
+        socket.setSSLParameters(restrictions);
         SSLParameters parameters = socket.getSSLParameters();
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
         socket.setSSLParameters(parameters);
