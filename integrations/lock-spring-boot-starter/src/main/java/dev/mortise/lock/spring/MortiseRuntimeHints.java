@@ -1,0 +1,25 @@
+package dev.mortise.lock.spring;
+
+import dev.mortise.lock.spi.BackendProvider;
+import dev.mortise.lock.spi.Providers;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aot.hint.ExecutableMode;
+import org.springframework.aot.hint.RuntimeHints;
+import org.springframework.aot.hint.RuntimeHintsRegistrar;
+
+/** Tells a native image about the stores' scripts, schemas and providers. */
+final class MortiseRuntimeHints implements RuntimeHintsRegistrar {
+    @Override
+    public void registerHints(RuntimeHints hints, @Nullable ClassLoader loader) {
+        hints.resources()
+                .registerPattern("dev/mortise/lock/jdbc/*.sql")
+                .registerPattern("dev/mortise/lock/redis/*.lua")
+                .registerPattern("dev/mortise/lock/redlock/*.lua")
+                .registerPattern("META-INF/services/" + BackendProvider.class.getName());
+        for (BackendProvider provider : Providers.find().loaded()) {
+            hints.reflection()
+                    .registerType(provider.getClass(), type -> type.withConstructor(List.of(), ExecutableMode.INVOKE));
+        }
+    }
+}
