@@ -163,6 +163,25 @@
           <artifactId>slf4j-nop</artifactId>
           <scope>test</scope>
         </dependency>
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-test</artifactId>
+          <version>${spring-boot.version}</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework.data</groupId>
+          <artifactId>spring-data-redis</artifactId>
+          <version>3.5.13</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.lettuce</groupId>
+          <artifactId>lettuce-core</artifactId>
+          <!-- The version that Boot 3.5 manages. -->
+          <version>6.6.0.RELEASE</version>
+          <scope>test</scope>
+        </dependency>
         <!-- For the ZooKeeper server. -->
         <dependency>
           <groupId>io.dropwizard.metrics</groupId>

@@ -110,6 +110,30 @@
         </exclusion>
       </exclusions>
     </dependency>
+    <!-- For mortise.redis. The connection details are in spring-boot-autoconfigure in Boot 3, and here in Boot 4. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-data-redis</artifactId>
+      <version>${spring-boot4.version}</version>
+      <scope>provided</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>dev.mortise</groupId>
+      <artifactId>lock-redis</artifactId>
+      <scope>provided</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
     <!-- Both Health classes carry its annotations, which the compiler reads. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
@@ -130,6 +154,17 @@
               <Automatic-Module-Name>dev.mortise.lock.spring</Automatic-Module-Name>
             </manifestEntries>
           </archive>
+        </configuration>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <!-- The starter must work without these. The tests of mortise.redis are in integrations/acceptance. -->
+          <classpathDependencyExcludes>
+            <exclude>dev.mortise:lock-redis</exclude>
+            <exclude>org.springframework.boot:spring-boot-data-redis</exclude>
+          </classpathDependencyExcludes>
         </configuration>
       </plugin>
     </plugins>

@@ -1,22 +1,100 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.redis.RedisProvider;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreUri;
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLParameters;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.ssl.SslBundle;
 import org.springframework.core.env.Environment;
+import org.springframework.util.ClassUtils;
 
+/** The Redis of {@code spring.data.redis.*} or of a service connection, opened as the equivalent URI would be. */
 final class RedisSource implements StoreSource {
-    RedisSource(ConfigurableListableBeanFactory beans, Environment environment, Map<String, String> options) {}
+    private static final String PROPERTIES = "spring.data.redis.";
+    private static final String CONFIGURATION = "org.springframework.data.redis.connection.RedisConfiguration";
+    private static final List<String> OPTIONS = List.of("prefix", "replicas");
+
+    private final StoreUri uri;
+    private final @Nullable SslBundle bundle;
+
+    /** @throws IllegalArgumentException if an option is unknown, or an address is invalid */
+    RedisSource(ConfigurableListableBeanFactory beans, Environment environment, Map<String, String> options) {
+        if (!OPTIONS.containsAll(options.keySet())) {
+            throw new IllegalArgumentException("with mortise.redis, the store's only options are "
+                    + String.join(" and ", OPTIONS) + ", and everything else comes from " + PROPERTIES + "*; remove "
+                    + options.keySet().stream()
+                            .filter(name -> !OPTIONS.contains(name))
+                            .sorted()
+                            .toList());
+        }
+        RedisDetails details = details(beans);
+        Map<String, String> all = new HashMap<>(options);
+        all.putAll(details.options());
+        // Boot honours this scheme even beside a service connection.
+        if (environment.getProperty(PROPERTIES + "url", "").startsWith("rediss:")) {
+            all.put("tls", "true");
+        }
+        uri = StoreUri.parse(details.uri(), all);
+        bundle = details.bundle();
+        // Instances that fell back to Boot's default, localhost, would not exclude each other.
+        if (details.fromProperties()
+                && uri.scheme().equals("redis")
+                && Stream.of("host", "port", "url")
+                        .noneMatch(name -> environment.containsProperty(PROPERTIES + name))) {
+            throw new MortiseConfigurationException(
+                    "mortise.redis is set, but " + PROPERTIES + "* names no server",
+                    "Set " + PROPERTIES + "host, url, sentinel.* or cluster.nodes.",
+                    null);
+        }
+    }
+
+    private static RedisDetails details(ConfigurableListableBeanFactory beans) {
+        ClassLoader loader = beans.getBeanClassLoader();
+        if (ClassUtils.isPresent(CONFIGURATION, loader)) {
+            // Boot prefers such a bean to the connection details, which then describe another server.
+            String[] names = beans.getBeanNamesForType(ClassUtils.resolveClassName(CONFIGURATION, loader), true, false);
+            if (names.length > 0) {
+                throw new MortiseConfigurationException(
+                        "mortise.redis cannot follow the bean '" + names[0] + "', which replaces " + PROPERTIES + "*",
+                        "Put that server's address in mortise.uri instead.",
+                        null);
+            }
+        }
+        RedisDetails details = RedisDetails.find(beans);
+        if (details == null) {
+            throw new MortiseConfigurationException(
+                    "mortise.redis is set, but Spring Boot has not configured Redis",
+                    "Add spring-boot-starter-data-redis, or set mortise.uri instead, such as redis://cache.",
+                    null);
+        }
+        return details;
+    }
 
     @Override
     public String scheme() {
-        return "redis";
+        return uri.scheme();
     }
 
     @Override
     public LockBackend open(BackendContext context, Consumer<AutoCloseable> owned) {
-        throw new UnsupportedOperationException();
+        if (bundle == null) {
+            return new RedisProvider().open(uri, context);
+        }
+        SSLParameters restrictions = new SSLParameters(
+                bundle.getOptions().getCiphers(), bundle.getOptions().getEnabledProtocols());
+        return new RedisProvider().open(uri, context, bundle.createSslContext(), restrictions);
+    }
+
+    @Override
+    public String toString() {
+        return uri.toString();
     }
 }

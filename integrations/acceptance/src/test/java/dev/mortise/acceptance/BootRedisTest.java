@@ -1,0 +1,217 @@
+package dev.mortise.acceptance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Certificates;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LogLines;
+import dev.mortise.lock.Ports;
+import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.redis.RedisCluster;
+import dev.mortise.lock.redis.RedisSentinels;
+import dev.mortise.lock.redis.RedisServer;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.autoconfigure.data.redis.RedisAutoConfiguration;
+import org.springframework.boot.autoconfigure.data.redis.RedisConnectionDetails;
+import org.springframework.boot.autoconfigure.data.redis.RedisProperties;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
+import org.springframework.data.redis.core.StringRedisTemplate;
+
+/** Tests {@code mortise.redis} with Boot's auto-configuration, Spring Data Redis and real servers. */
+@ExtendWith(QuietLog.class)
+class BootRedisTest {
+    private static final String PASSWORD = "hunter2@%/:";
+
+    private static RedisServer server;
+
+    @EnableAutoConfiguration
+    static class Application {}
+
+    @BeforeAll
+    static void start() {
+        server = new RedisServer();
+    }
+
+    @AfterAll
+    static void stop() {
+        server.close();
+    }
+
+    private static ApplicationContextRunner application(String... redisProperties) {
+        ApplicationContextRunner runner = new ApplicationContextRunner()
+                .withUserConfiguration(Application.class)
+                .withPropertyValues("mortise.redis=true", "spring.data.redis.repositories.enabled=false");
+        for (String property : redisProperties) {
+            runner = runner.withPropertyValues("spring.data.redis." + property);
+        }
+        return runner;
+    }
+
+    /** The application's locks are those of the URI, and are in the database that its own Redis client uses. */
+    private static void assertLocksIn(String uri, ApplicationContextRunner application) {
+        application.run(context -> {
+            LockClient client = context.getBean(LockClient.class);
+            assertThat(client.toString()).doesNotContain("hunter2");
+            try (LockClient other = LockClient.connect(uri);
+                    Lease lease = client.lock("boot").tryAcquire().orElseThrow()) {
+                assertThat(other.lock("boot").tryAcquire()).isEmpty();
+                assertThat(lease.isHeld()).isTrue();
+                assertThat(context.getBean(StringRedisTemplate.class).keys("*boot*"))
+                        .isNotEmpty();
+            }
+        });
+    }
+
+    private static void assertRefused(ApplicationContextRunner application, String... words) {
+        application.run(context ->
+                assertThat(context).getFailure().hasMessageContainingAll(words).hasMessageNotContaining("hunter2"));
+    }
+
+    @Test
+    void followsHostPortAndDatabaseAndTakesItsOwnOptions() {
+        assertLocksIn(
+                "redis://127.0.0.1:" + server.port() + "/3?prefix=shop",
+                application("host=127.0.0.1", "port=" + server.port(), "database=3")
+                        .withPropertyValues("mortise.options.prefix=shop"));
+    }
+
+    @Test
+    void followsALoginAndAUrl() {
+        try (RedisServer guarded = new RedisServer("--requirepass", "other")) {
+            guarded.ask("ACL", "SETUSER", "app", "on", ">" + PASSWORD, "~*", "&*", "+@all");
+            String uri = "redis://app:hunter2%40%25%2F%3A@127.0.0.1:" + guarded.port();
+            String port = "port=" + guarded.port();
+            assertLocksIn(uri, application("host=127.0.0.1", port, "username=app", "password=" + PASSWORD));
+            assertLocksIn(uri, application("host=127.0.0.1", port, "password=other"));
+            assertLocksIn(uri + "/2", application("url=" + uri + "/2", "port=" + server.port()));
+            assertRefused(application("host=127.0.0.1", port, "password=hunter2"), "WRONGPASS");
+        }
+    }
+
+    @Test
+    void aServiceConnectionNeedsNoProperties() {
+        RedisConnectionDetails details = new RedisConnectionDetails() {
+            @Override
+            public Standalone getStandalone() {
+                return Standalone.of("127.0.0.1", server.port(), 5);
+            }
+        };
+        assertLocksIn(
+                "redis://127.0.0.1:" + server.port() + "/5",
+                application().withBean(RedisConnectionDetails.class, () -> details));
+    }
+
+    @Test
+    @Slow("generates certificates")
+    void followsAnSslBundle(@TempDir Path folder) {
+        Certificates certificates = new Certificates(folder);
+        int port = Ports.free();
+        try (RedisServer secure = new RedisServer(
+                "--tls-port", String.valueOf(port),
+                "--tls-protocols", "TLSv1.3",
+                "--tls-cert-file", certificates.pem("server").toString(),
+                "--tls-key-file", certificates.key("server").toString(),
+                "--tls-ca-cert-file", certificates.pem("ca").toString())) {
+            String bundle = "spring.ssl.bundle.pem.cache.";
+            String trust = bundle + "truststore.certificate=file:";
+            ApplicationContextRunner application = application("host=127.0.0.1", "port=" + port, "ssl.bundle=cache")
+                    .withPropertyValues(
+                            trust + certificates.pem("ca"),
+                            bundle + "keystore.certificate=file:" + certificates.pem("client"),
+                            bundle + "keystore.private-key=file:" + certificates.key("client"));
+            assertLocksIn("redis://127.0.0.1:" + secure.port(), application);
+            assertRefused(application.withPropertyValues(trust + certificates.pem("other-ca")), "not trusted");
+            assertRefused(
+                    application.withPropertyValues(bundle + "options.enabled-protocols=TLSv1.2"), "protocol_version");
+            assertRefused(application("url=rediss://127.0.0.1:" + port), "not trusted");
+            assertRefused(application("host=127.0.0.1", "port=" + port, "ssl.enabled=true"), "not trusted");
+        }
+    }
+
+    @Test
+    @Slow("starts a sentinel")
+    void followsSentinel() {
+        try (RedisSentinels sentinels = new RedisSentinels(1, "hunter2", "watcher")) {
+            String uri = sentinels.uri().orElseThrow();
+            assertLocksIn(
+                    uri + "?database=4&password=hunter2&sentinel-password=watcher",
+                    application(
+                            "sentinel.nodes=" + uri.split("/", -1)[2],
+                            "sentinel.master=mymaster",
+                            "sentinel.password=watcher",
+                            "password=hunter2",
+                            "database=4"));
+        }
+    }
+
+    @Test
+    @Slow("starts a cluster")
+    void followsCluster() {
+        try (RedisCluster cluster = new RedisCluster()) {
+            String uri = cluster.uri().orElseThrow();
+            assertLocksIn(uri, application("cluster.nodes=" + uri.split("/", -1)[2]));
+        }
+    }
+
+    @Test
+    void refusesWhatItCannotFollow() {
+        ApplicationContextRunner application = application("host=127.0.0.1", "port=" + server.port());
+        assertRefused(application.withPropertyValues("mortise.options.password=hunter2"), "[password]", "prefix");
+        assertRefused(
+                application.withBean("own", RedisStandaloneConfiguration.class, "127.0.0.1", server.port()),
+                "'own'",
+                "mortise.uri");
+        assertRefused(
+                application.withPropertyValues(
+                        "spring.autoconfigure.exclude=" + RedisAutoConfiguration.class.getName()),
+                "spring-boot-starter-data-redis");
+    }
+
+    @Test
+    void refusesBootsDefaultServer() {
+        // The properties are set behind the environment, so that a failure of this test reaches only its own server.
+        BeanPostProcessor redirect = new BeanPostProcessor() {
+            @Override
+            public Object postProcessAfterInitialization(Object bean, String name) {
+                if (bean instanceof RedisProperties properties) {
+                    properties.setPort(server.port());
+                }
+                return bean;
+            }
+        };
+        assertRefused(
+                application().withBean(BeanPostProcessor.class, () -> redirect),
+                "names no server",
+                "spring.data.redis.host");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "client-name=shop, 1",
+        "lettuce.pool.enabled=false, 0",
+        "lettuce.pool.enabled=true, 0",
+        "lettuce.pool.maxActive=50, 0",
+        "client-type=jedis, 0"
+    })
+    void warnsOfALettucePoolThatNobodyAskedFor(String property, int warnings) {
+        try (LogLines log = new LogLines()) {
+            application("host=127.0.0.1", "port=" + server.port(), property).run(context -> {
+                assertThat(context).hasNotFailed();
+                assertThat(log.containing("spring.data.redis.lettuce.pool.enabled"))
+                        .hasSize(warnings);
+            });
+        }
+    }
+}
