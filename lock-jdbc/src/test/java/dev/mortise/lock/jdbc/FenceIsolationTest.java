@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import dev.mortise.lock.jdbc.internal.sql.Ddl;
+import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.ResultSet;
@@ -15,12 +16,14 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -29,6 +32,7 @@ import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The fence in every database, under each isolation level that the caller's transaction may have. */
 @ParameterizedClass
@@ -71,6 +75,31 @@ class FenceIsolationTest {
     void close() throws Exception {
         threads.shutdownNow();
         store.close();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void severalProcessesCanCreateTheTableAtOnce(boolean autoCommit) throws Exception {
+        store.change("DROP TABLE IF EXISTS mortise_fence");
+        DataSource source = (DataSource) Proxy.newProxyInstance(
+                getClass().getClassLoader(), new Class<?>[] {DataSource.class}, (proxy, method, arguments) -> {
+                    Connection connection = begin(Connection.TRANSACTION_READ_COMMITTED);
+                    connection.setAutoCommit(autoCommit);
+                    return connection;
+                });
+        Callable<Boolean> create = () -> {
+            fence.createTable(source);
+            return true;
+        };
+        for (Future<Boolean> created : threads.invokeAll(Collections.nCopies(4, create))) {
+            assertThat(created.get()).isTrue();
+        }
+        store.change("INSERT INTO mortise_fence VALUES ('a', 7)");
+        fence.createTable(source);
+
+        Connection late = begin(Connection.TRANSACTION_READ_COMMITTED);
+        assertThatThrownBy(() -> fence.check(late, "a", 6)).isInstanceOf(StaleTokenException.class);
+        late.rollback();
     }
 
     private Connection begin(int isolation) throws SQLException {

@@ -3,6 +3,9 @@ package dev.mortise.lock.spring;
 import dev.mortise.lock.LockClient;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -19,7 +22,7 @@ import org.springframework.context.event.ContextClosedEvent;
 final class GracefulShutdown implements ApplicationListener<ContextClosedEvent>, SmartLifecycle, DisposableBean {
     static final String BEAN = "mortiseGracefulShutdown";
 
-    private final Set<CompletableFuture<Void>> calls = ConcurrentHashMap.newKeySet();
+    private final Map<Object, CompletableFuture<Void>> calls = new ConcurrentHashMap<>();
     private final ConfigurableApplicationContext context;
     private volatile boolean running;
 
@@ -30,16 +33,20 @@ final class GracefulShutdown implements ApplicationListener<ContextClosedEvent>,
     /** Returns the action that ends the call. */
     Runnable beginCall() {
         CompletableFuture<Void> call = new CompletableFuture<>();
-        calls.add(call);
+        Object id = new Object();
+        calls.put(id, call);
         return () -> {
-            calls.remove(call);
+            calls.remove(id);
             call.complete(null);
         };
     }
 
     /** Completes when the calls that have begun since the last use of this method have ended. */
     private CompletableFuture<Void> drain() {
-        return CompletableFuture.allOf(calls.stream().filter(calls::remove).toArray(CompletableFuture<?>[]::new));
+        return CompletableFuture.allOf(List.copyOf(calls.keySet()).stream()
+                .map(calls::remove)
+                .filter(Objects::nonNull)
+                .toArray(CompletableFuture<?>[]::new));
     }
 
     /** Orders the destruction: the other beans, then this one, then the clients, then what they depend on. */

@@ -24,7 +24,7 @@ final class LettucePoolWarning {
                 && !Binder.get(environment)
                         .bind(POOL, Bindable.mapOf(String.class, String.class))
                         .isBound()) {
-            System.getLogger("dev.mortise.lock")
+            System.getLogger("dev.mortise.lock.spring")
                     .log(
                             Level.WARNING,
                             "lock-redis brings commons-pool2, so Spring Boot limits this application's Lettuce"

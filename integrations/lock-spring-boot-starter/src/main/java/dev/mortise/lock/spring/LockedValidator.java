@@ -11,6 +11,7 @@ import org.springframework.aop.SpringProxy;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.CannotLoadBeanClassException;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -70,9 +71,11 @@ final class LockedValidator implements BeanPostProcessor, SmartInitializingSingl
     }
 
     private Class<?> typeOf(String name) {
-        return beans.getMergedBeanDefinition(name).isAbstract()
-                ? Object.class
-                : Objects.requireNonNullElse(beans.getType(name, false), Object.class);
+        try {
+            return Objects.requireNonNullElse(beans.getType(name, false), Object.class);
+        } catch (CannotLoadBeanClassException e) {
+            return Object.class; // A lazy bean may name a class that is absent.
+        }
     }
 
     private static void requireProxy(LockedMethod locked, Object bean, String name) {

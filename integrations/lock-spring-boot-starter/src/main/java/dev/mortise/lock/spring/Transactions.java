@@ -5,7 +5,6 @@ import dev.mortise.lock.LeaseLostException;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.transaction.ConfigurableTransactionManager;
 import org.springframework.transaction.TransactionExecution;
@@ -48,21 +47,26 @@ final class Transactions implements BeanPostProcessor, TransactionExecutionListe
         return bean;
     }
 
-    /** Rolls back a transaction that begins under a lock, if the lease is lost. */
+    /** Rolls back a transaction that began under a lock, if the lease is lost. It runs after all synchronizations. */
     @Override
-    public void afterBegin(TransactionExecution transaction, @Nullable Throwable failure) {
-        List<Lease> leases = CurrentLease.all();
-        if (failure == null && !leases.isEmpty() && TransactionSynchronizationManager.isSynchronizationActive()) {
-            TransactionSynchronizationManager.registerSynchronization(new RequireLeases(leases, () -> {}));
-        }
+    public void beforeCommit(TransactionExecution transaction) {
+        CurrentLease.all().forEach(Lease::ensureHeld);
     }
 
     /** Releasing on return would let the next holder read before this one's changes are committed. */
     static void keepUntilCompletion(CallLocks locks) {
         locks.retain();
-        TransactionSynchronizationManager.registerSynchronization(new RequireLeases(locks.leases(), () -> {
-            Optional<LeaseLostException> unused = locks.done(); // The client has logged the loss.
-        }));
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void beforeCommit(boolean readOnly) {
+                locks.ensureHeld();
+            }
+
+            @Override
+            public void afterCompletion(int status) {
+                Optional<LeaseLostException> unused = locks.done(); // The client has logged the loss.
+            }
+        });
     }
 
     static void afterCommit(Runnable action) {
@@ -72,17 +76,5 @@ final class Transactions implements BeanPostProcessor, TransactionExecutionListe
                 action.run();
             }
         });
-    }
-
-    private record RequireLeases(List<Lease> leases, Runnable completed) implements TransactionSynchronization {
-        @Override
-        public void beforeCommit(boolean readOnly) {
-            leases.forEach(Lease::ensureHeld);
-        }
-
-        @Override
-        public void afterCompletion(int status) {
-            completed.run();
-        }
     }
 }

@@ -8,16 +8,17 @@ import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.PersistenceContext;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
-import org.mockito.Mockito;
 import org.springframework.boot.autoconfigure.domain.EntityScan;
 import org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration;
 import org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration;
 import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.mock.web.MockHttpServletRequest;
 import org.springframework.orm.jpa.support.OpenEntityManagerInViewInterceptor;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
+import org.springframework.web.context.request.ServletWebRequest;
 import org.springframework.web.context.request.WebRequest;
 
 /** A request that has read an entity before it takes the lock, with Spring's interceptor for open-in-view. */
@@ -59,7 +60,7 @@ class OpenInViewTest extends Fixture {
                     otherInstance.update("INSERT INTO account (name, balance) VALUES ('a', 0), ('b', 0)");
                     OpenEntityManagerInViewInterceptor view = new OpenEntityManagerInViewInterceptor();
                     view.setEntityManagerFactory(context.getBean(EntityManagerFactory.class));
-                    WebRequest request = Mockito.mock(WebRequest.class);
+                    WebRequest request = new ServletWebRequest(new MockHttpServletRequest());
                     view.preHandle(request);
                     try {
                         controller.run();

@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
+import java.time.Duration;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -52,6 +53,22 @@ class OwnPoolTest extends Fixture {
             assertThat(new JdbcTemplate(pool)
                             .queryForObject("SELECT COUNT(*) FROM INFORMATION_SCHEMA.SESSIONS", Integer.class))
                     .isOne();
+        }
+    }
+
+    @Test
+    void newConnectionsUseARotatedPassword() {
+        try (HikariDataSource pool = pool()) {
+            over(pool).run(context -> {
+                JdbcTemplate admin = new JdbcTemplate(pool);
+                admin.execute("ALTER USER app SET PASSWORD 'second'");
+                pool.getHikariConfigMXBean().setPassword("second");
+                admin.execute(
+                        "SELECT ABORT_SESSION(SESSION_ID) FROM INFORMATION_SCHEMA.SESSIONS WHERE SESSION_ID <> SESSION_ID()");
+
+                assertThat(context.getBean(LockClient.class).lock("a").tryRun(Duration.ofSeconds(30), lease -> {}))
+                        .isTrue();
+            });
         }
     }
 

@@ -91,6 +91,13 @@ class WrongAnnotationTest {
         public void work() {}
     }
 
+    static class KotlinFlow {
+        @Locked(name = "a")
+        public kotlinx.coroutines.flow.Flow<String> work() {
+            return kotlinx.coroutines.flow.FlowKt.emptyFlow();
+        }
+    }
+
     static class Deferred {
         @Locked(name = "a")
         public Callable<String> work() {
@@ -174,6 +181,7 @@ class WrongAnnotationTest {
                 Arguments.of(WaitsForAnInterval.class, "remove patience"),
                 Arguments.of(AtStartUp.class, "not on its proxy"),
                 Arguments.of(AtShutdown.class, "not on its proxy"),
+                Arguments.of(KotlinFlow.class, "after the lock is released"),
                 Arguments.of(Deferred.class, "after the lock is released"),
                 Arguments.of(WrappedResult.class, "after the lock is released"),
                 Arguments.of(FunctionBean.class, "not its calls"),
