@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stakes;
 import dev.mortise.lock.micrometer.LockMetrics;
 import java.nio.file.Path;
@@ -191,6 +192,7 @@ class StoresTest extends Fixture {
     }
 
     @ParameterizedTest
+    @RealTime
     @ValueSource(booleans = {false, true})
     void aStoreThatIsDownAtStartUpIsConnectedLater(boolean byDataSource) {
         int port = Ports.free();
