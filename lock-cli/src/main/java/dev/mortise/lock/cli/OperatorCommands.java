@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import com.google.gson.JsonObject;
 import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.Option;
@@ -130,7 +131,9 @@ final class OperatorCommands {
                 System.out.println(Text.quoted(name) + " was taken from " + Text.escaped(owner)
                         + (rest.isZero()
                                 ? ", which no process was using, and is free"
-                                : ", which may still be working; it is broken, free in " + Holders.seconds(rest)
+                                : ", which may still be working; it is broken, free in "
+                                        + Holders.seconds(
+                                                client.guarantees().quarantines() ? remaining(name, rest) : rest)
                                         + " s"));
                 return 0;
             }
@@ -143,6 +146,18 @@ final class OperatorCommands {
         }
         System.out.println(Holders.describe(name, holder) + (holder == null ? "" : "; nothing was changed"));
         return 0;
+    }
+
+    /** The bound that a revoke returns allows for a quarantine, which a broken lock does not normally get. */
+    private Duration remaining(String name, Duration bound) {
+        try {
+            return client.holder(name)
+                    .filter(holder -> !hasOwner(holder))
+                    .map(Holder::rest)
+                    .orElse(bound);
+        } catch (LockStoreException e) {
+            return bound;
+        }
     }
 
     /** Returns whether there is anyone to take the lock from. */
