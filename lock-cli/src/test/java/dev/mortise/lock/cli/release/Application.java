@@ -79,6 +79,19 @@ final class Application {
             case "acquire" -> keep(Optional.of(locks.lock(name).acquire()));
             case "reserve" ->
                 keep(locks.lock(name).holdAtMost(Duration.ofMinutes(10)).tryAcquire());
+            case "fixed" -> keep(locks.lock(name).withoutRenewal().tryAcquire());
+            // Not every release has these two methods.
+            case "book" ->
+                DistributedLock.class
+                                .getMethod("tryReserve", Duration.class)
+                                .invoke(locks.lock(name), Duration.ofMinutes(1))
+                                .equals(Optional.empty())
+                        ? "refused"
+                        : "booked";
+            case "break" ->
+                LockClient.class
+                        .getMethod("revoke", String.class, String.class)
+                        .invoke(locks, name, locks.holder(name).orElseThrow().owner());
             case "try" -> keep(locks.lock(name).tryAcquire(Duration.ofMillis(Long.parseLong(words[2]))));
             case "adopt" -> keep(locks.lock(name).adopt(words[2]));
             case "release" -> leases.remove(name).release();

@@ -168,6 +168,9 @@ class MixedReleaseTest {
                 if (latest) {
                     shareAJob(old, current);
                 }
+                if (tickets) {
+                    respectsNewOwnerIds(old, current);
+                }
                 excludes(old, current);
                 excludes(current, old);
                 contend(old, current);
@@ -199,6 +202,21 @@ class MixedReleaseTest {
         adopted = adopts(current, current.call("detach cart"), adopted);
         assertThat(current.call("release cart")).isEqualTo("true");
         assertThat(Long.parseLong(old.response())).isGreaterThan(adopted);
+    }
+
+    /** The release must not mistake a claim that a process relies on for a ticket, which its break frees at once. */
+    private static void respectsNewOwnerIds(ApplicationProcess old, ApplicationProcess current) throws IOException {
+        assertThat(current.call("book booked")).isEqualTo("booked");
+        assertThat(current.number("fixed fixed")).isPositive();
+        assertThat(current.number("acquire broken")).isPositive();
+        assertThat(current.call("break broken")).startsWith("Optional[PT");
+        assertThat(old.call("try booked 0")).isEqualTo("refused");
+        for (String name : List.of("fixed", "broken")) {
+            if (latest) {
+                assertThat(old.call("break " + name)).startsWith("Optional[PT");
+            }
+            assertThat(old.call("try " + name + " 0")).as(name).isEqualTo("refused");
+        }
     }
 
     private static void shareAJob(ApplicationProcess old, ApplicationProcess current) throws IOException {
