@@ -163,7 +163,7 @@ final class Undos {
                     Level.WARNING,
                     context.store() + " did not acknowledge the release of " + undo.claim
                             + "; the claim expires within "
-                            + context.guarantees().freedWithin(undo.claim.lease()),
+                            + Nanos.seconds(Nanos.of(context.guarantees().freedWithin(undo.claim.lease()))),
                     error);
             forget(undo);
             return;

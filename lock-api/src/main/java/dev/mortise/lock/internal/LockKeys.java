@@ -29,7 +29,6 @@ public final class LockKeys {
         }
         throw new IllegalArgumentException("a lock key must be text, a number, a UUID, an enum constant, a boolean or a"
                 + " java.time value, not "
-                + (key == null ? "null" : key.getClass().getName())
-                + "; use the object's id");
+                + (key == null ? "null; check the argument" : key.getClass().getName() + "; use the object's id"));
     }
 }

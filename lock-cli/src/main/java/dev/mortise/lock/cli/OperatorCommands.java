@@ -12,6 +12,8 @@ import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
@@ -91,7 +93,20 @@ final class OperatorCommands {
         } else {
             System.out.println(Holders.describe(name, holder));
         }
+        if (holder == null) {
+            mentionRelatedLocks(name);
+        }
         return 0;
+    }
+
+    /** Permits, shared locks and events use names of their own. A listing can be slow or forbidden, so it is optional. */
+    private void mentionRelatedLocks(String name) {
+        CompletableFuture.supplyAsync(() -> client.holders(name + "#", 1).keySet())
+                .completeOnTimeout(Set.of(), 3, TimeUnit.SECONDS)
+                .exceptionally(failure -> Set.of())
+                .join()
+                .forEach(related ->
+                        Text.notice("the related lock " + Text.quoted(related) + " is not free; see mortise list"));
     }
 
     private int list(String prefix, int limit) {
@@ -145,6 +160,9 @@ final class OperatorCommands {
                     Text.quoted(name) + " is held by another owner, " + holder.owner() + "; nothing was changed");
         }
         System.out.println(Holders.describe(name, holder) + (holder == null ? "" : "; nothing was changed"));
+        if (holder == null) {
+            mentionRelatedLocks(name);
+        }
         return 0;
     }
 

@@ -165,4 +165,16 @@ class OperatorCommandsTest extends CommandTest {
         assertThat(ends(69, verb, "a", "-s", store()).err()).contains("does not exist");
         assertThat(folder.resolve("locks.db")).doesNotExist();
     }
+
+    @Test
+    void aFreeNameWhosePermitIsHeldIsNotReportedAsAllThereIs() throws Exception {
+        try (LockClient client = LockClient.connect(store());
+                Lease permit = client.permits("p", 1).acquire()) {
+            for (String verb : List.of("status", "break")) {
+                assertThat(ends(0, verb, "p", "-s", store()).err()).contains("'p#permit-0' is not free");
+            }
+            assertThat(permit.release()).isTrue();
+            assertThat(ends(0, "status", "p", "-s", store()).err()).isEmpty();
+        }
+    }
 }

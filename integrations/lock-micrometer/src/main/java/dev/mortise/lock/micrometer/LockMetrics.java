@@ -13,9 +13,11 @@ import io.micrometer.core.instrument.TimeGauge;
 import io.micrometer.core.instrument.Timer;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import java.util.HashSet;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -45,6 +47,7 @@ import java.util.function.Function;
  */
 public final class LockMetrics implements LockListener, MeterBinder {
     private static final int MOST_NAMES = 100;
+    private static final Function<String, Iterable<Tag>> NO_TAGS = name -> Tags.empty();
 
     private final CompositeMeterRegistry registry = new CompositeMeterRegistry();
     private final Tags commonTags;
@@ -52,6 +55,9 @@ public final class LockMetrics implements LockListener, MeterBinder {
     private final Map<Tags, Meters> meters = new ConcurrentHashMap<>();
 
     private final Map<String, AtomicLong> lastSuccesses = new ConcurrentHashMap<>();
+    /** Guarded by this. */
+    private final Set<String> expectedJobs = new HashSet<>();
+
     private final Map<String, AtomicLong> leaders = new ConcurrentHashMap<>();
     /** The number of leases by name and token. A reader that was the writer has the writer's token. */
     private final Map<Map.Entry<String, Long>, Integer> held = new ConcurrentHashMap<>();
@@ -63,9 +69,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
 
     /** Creates meters with these tags, which can distinguish several clients. */
     public LockMetrics(Iterable<Tag> tags) {
-        this(tags, name -> Tags.empty());
-        // Registers the counters now, so that they start at zero.
-        meters.put(commonTags, new Meters(registry, commonTags));
+        this(tags, NO_TAGS);
     }
 
     /**
@@ -76,20 +80,45 @@ public final class LockMetrics implements LockListener, MeterBinder {
     public LockMetrics(Iterable<Tag> tags, Function<String, Iterable<Tag>> nameTags) {
         this.commonTags = Tags.of(tags);
         this.nameTags = Objects.requireNonNull(nameTags, "nameTags");
-        Gauge.builder(
-                        "mortise.lock.held",
-                        held,
-                        leases -> leases.values().stream()
-                                .mapToInt(count -> count)
-                                .sum())
-                .description("Leases that this client holds")
-                .tags(commonTags)
-                .register(registry);
     }
 
+    /** Registers the meters only now, because Micrometer warns about a composite registry that has some already. */
     @Override
-    public void bindTo(MeterRegistry target) {
+    public synchronized void bindTo(MeterRegistry target) {
+        boolean first = registry.getRegistries().isEmpty();
         registry.add(target);
+        if (first) {
+            Gauge.builder(
+                            "mortise.lock.held",
+                            held,
+                            leases -> leases.values().stream()
+                                    .mapToInt(count -> count)
+                                    .sum())
+                    .description("Leases that this client holds")
+                    .tags(commonTags)
+                    .register(registry);
+            if (nameTags.equals(NO_TAGS)) {
+                // The counters start at zero.
+                meters.computeIfAbsent(commonTags, tags -> new Meters(registry, tags));
+            }
+            expectedJobs.forEach(this::tagOf);
+        }
+    }
+
+    /** Starts a job's meters at zero, so that alerts also see a first run that fails, hangs or never starts. */
+    public synchronized void expectJob(String name) {
+        if (registry.getRegistries().isEmpty()) {
+            expectedJobs.add(name);
+        } else {
+            tagOf(name);
+        }
+    }
+
+    /** Registers the job's meters at its first use. */
+    private String tagOf(String name) {
+        String job = lastSuccesses.size() < MOST_NAMES || lastSuccesses.containsKey(name) ? name : "(other)";
+        lastSuccesses.computeIfAbsent(job, this::registerJob);
+        return job;
     }
 
     @Override
@@ -119,12 +148,10 @@ public final class LockMetrics implements LockListener, MeterBinder {
 
     @Override
     public void onJob(JobEvent event) {
-        String job =
-                lastSuccesses.size() < MOST_NAMES || lastSuccesses.containsKey(event.name()) ? event.name() : "(other)";
-        AtomicLong lastSuccess = lastSuccesses.computeIfAbsent(job, this::registerJob);
+        String job = tagOf(event.name());
         jobCalls(job, event.kind()).increment();
         if (event.kind() == JobEvent.Kind.SUCCEEDED) {
-            lastSuccess.set(event.time().toEpochMilli());
+            Objects.requireNonNull(lastSuccesses.get(job)).set(event.time().toEpochMilli());
         }
     }
 

@@ -54,7 +54,9 @@ final class KeyExpression {
         for (String variable : used) {
             if (!parameters.contains(variable) && !variable.equals("#this")) {
                 throw new IllegalArgumentException("key uses " + variable + ", but the parameters are " + parameters
-                        + "; their names need the compiler option -parameters");
+                        + (PARAMETER_NAMES.getParameterNames(method) == null
+                                ? "; their names need the compiler option -parameters"
+                                : ""));
             }
         }
         if (used.isEmpty() && usedBeans.isEmpty()) {

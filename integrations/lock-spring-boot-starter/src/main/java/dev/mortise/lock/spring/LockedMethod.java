@@ -115,6 +115,9 @@ final class LockedMethod {
         require(
                 (!skipsIfBusy() && kind != Kind.ONCE) || result == void.class || result == Optional.class,
                 "a skipped call has no result; return void or an Optional");
+        require(
+                kind != Kind.ONCE || key != null || method.getParameterCount() == 0,
+                "onceFor would skip calls with other arguments too; give a key, such as the event's id");
         require(locked.permits() >= 0 && locked.permits() <= MOST_PERMITS, "permits must be 1 to " + MOST_PERMITS);
         require(locked.stakes().length < 2, "give only one value for stakes");
         if (locked.fenced()) {
@@ -161,6 +164,11 @@ final class LockedMethod {
 
     Optional<Stakes> stakes() {
         return Arrays.stream(locked.stakes()).findFirst();
+    }
+
+    /** Whether all calls belong to one job, whose name is the annotation's. */
+    boolean isSingleJob() {
+        return key == null && (kind == Kind.AT_MOST_EVERY || kind == Kind.UNTIL_DONE);
     }
 
     boolean isFenced() {

@@ -113,6 +113,11 @@ public final class MortiseAutoConfiguration {
             return new LockMetrics();
         }
 
+        @Bean
+        JobMeters mortiseJobMeters(ObjectProvider<LockMetrics> metrics) {
+            return job -> metrics.forEach(each -> each.expectJob(job));
+        }
+
         /** Gives the meters to the application's own clients too. */
         @Bean
         @Lazy(false)

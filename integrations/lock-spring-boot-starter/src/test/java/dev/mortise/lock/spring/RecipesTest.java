@@ -127,6 +127,11 @@ class RecipesTest extends Fixture {
     @Test
     void aJobThatFailedRunsAgainAndOneThatSucceededDoesNot() {
         run(work -> {
+            assertThat(meters.get("mortise.job.last.success")
+                            .tag("name", "job")
+                            .timeGauge()
+                            .value())
+                    .isZero();
             assertThatThrownBy(() -> work.untilDone(this::countAndFail)).isInstanceOf(ArithmeticException.class);
             work.untilDone(runs::incrementAndGet);
             work.untilDone(runs::incrementAndGet);

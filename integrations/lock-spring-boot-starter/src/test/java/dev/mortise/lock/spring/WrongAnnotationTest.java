@@ -141,6 +141,11 @@ class WrongAnnotationTest {
         public void work() {}
     }
 
+    static class OnceWithoutKey {
+        @Locked(name = "a", onceFor = "1h")
+        public void work(String event) {}
+    }
+
     static class TwoKinds {
         @Locked(name = "a", permits = 2, onceFor = "1h")
         public void work() {}
@@ -189,6 +194,7 @@ class WrongAnnotationTest {
                 Arguments.of(UnquotedText.class, "quote constant text"),
                 Arguments.of(FencedWithoutTransaction.class, "add @Transactional"),
                 Arguments.of(FencedReadOnly.class, "without readOnly"),
+                Arguments.of(OnceWithoutKey.class, "give a key"),
                 Arguments.of(TwoKinds.class, "only one of"),
                 Arguments.of(Twice.class, "only one of its annotations"),
                 Arguments.of(NotInInterface.class, "methods of its interfaces"),
