@@ -13,7 +13,7 @@
 
   <artifactId>example-spring-boot</artifactId>
   <name>Example: Spring Boot</name>
-  <description>A counter and a scheduled job on PostgreSQL, for any number of instances.</description>
+  <description>Accounts with JPA and a scheduled job on PostgreSQL, for any number of instances.</description>
 
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>
@@ -37,6 +37,17 @@
         <type>pom</type>
         <scope>import</scope>
       </dependency>
+      <!-- Hibernate and Spring Data bring several versions of these. Boot's parent POM would choose for an application. -->
+      <dependency>
+        <groupId>jakarta.activation</groupId>
+        <artifactId>jakarta.activation-api</artifactId>
+        <version>2.1.1</version>
+      </dependency>
+      <dependency>
+        <groupId>jakarta.annotation</groupId>
+        <artifactId>jakarta.annotation-api</artifactId>
+        <version>2.1.1</version>
+      </dependency>
     </dependencies>
   </dependencyManagement>
 
@@ -52,7 +63,7 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-jdbc</artifactId>
+      <artifactId>spring-boot-starter-data-jpa</artifactId>
       <version>${spring-boot.version}</version>
     </dependency>
     <dependency>
@@ -88,6 +99,22 @@
         </property>
       </activation>
       <dependencies>
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-test</artifactId>
+          <version>${spring-boot.version}</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-test</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>com.h2database</groupId>
+          <artifactId>h2</artifactId>
+          <scope>test</scope>
+        </dependency>
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-tck</artifactId>

@@ -19,7 +19,7 @@ public class Report {
     @Locked(name = "report", atMostEvery = "${example.report-interval}")
     public void write() {
         jdbc.update(
-                "INSERT INTO report VALUES (clock_timestamp(), ?)",
+                "INSERT INTO report VALUES (CURRENT_TIMESTAMP, ?)",
                 CurrentLease.get().token());
     }
 }

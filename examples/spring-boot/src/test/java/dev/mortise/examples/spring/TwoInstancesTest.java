@@ -3,75 +3,237 @@ package dev.mortise.examples.spring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.examples.spring.Probes.Gate;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.tck.testing.ServerProcess;
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.IntConsumer;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
+/** Two JVMs on one PostgreSQL server. The first has a short lease, and is the one that is paused. */
 @RealTime
+@Timeout(300)
 class TwoInstancesTest {
-    private static final int INCREMENTS = 400;
+    private static final Duration LEASE = Duration.ofSeconds(4);
+    private static final Duration PATIENCE = Duration.ofMinutes(1);
     private static final int INTERVAL_SECONDS = 2;
-
-    private final HttpClient http =
+    private static final String CONFLICT = "nothing was deposited; try again";
+    private static final HttpClient HTTP =
             HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 
-    private static int start(ServerProcess instance, PostgresServer postgres) {
-        int port = Ports.free();
-        instance.start(
-                attempt -> ServerProcess.java(List.of(
-                        "-Djava.io.tmpdir=" + instance.folder(),
-                        ExampleApplication.class.getName(),
-                        "--server.address=127.0.0.1",
-                        "--server.port=" + port,
-                        "--spring.datasource.url=" + postgres.url(),
-                        "--spring.datasource.username=test",
-                        "--example.report-interval=" + INTERVAL_SECONDS + "s")),
-                ServerProcess.listensOn(port));
-        return port;
+    private static PostgresServer postgres;
+    private static Instance first;
+    private static Instance second;
+    private static String started;
+
+    private record Instance(ServerProcess process, int port) {
+        static Instance start(String setting) {
+            Instance instance = new Instance(new ServerProcess(), Ports.free());
+            instance.process.start(
+                    attempt -> ServerProcess.java(List.of(
+                            "-Djava.io.tmpdir=" + instance.process.folder(),
+                            ExampleApplication.class.getName(),
+                            "--spring.profiles.active=probes",
+                            "--server.address=127.0.0.1",
+                            "--server.port=" + instance.port,
+                            "--spring.datasource.url=" + postgres.url(),
+                            "--spring.datasource.username=test",
+                            "--example.report-interval=" + INTERVAL_SECONDS + "s",
+                            "--probes.patience=" + LEASE.multipliedBy(2),
+                            setting)),
+                    ServerProcess.listensOn(instance.port));
+            return instance;
+        }
+
+        CompletableFuture<String> post(String path) {
+            HttpRequest request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + path))
+                    .POST(HttpRequest.BodyPublishers.noBody())
+                    .timeout(PATIENCE.multipliedBy(2))
+                    .build();
+            return HTTP.sendAsync(request, HttpResponse.BodyHandlers.ofString())
+                    .thenApply(response -> response.body().strip());
+        }
+
+        String deposit(String account) {
+            return post("/accounts/" + account + "/deposits?amount=1").join();
+        }
+
+        Path gate() {
+            return process.folder().resolve(Probes.GATE);
+        }
+
+        CompletableFuture<String> postUntilGate(String path) {
+            CompletableFuture<String> response = post(path);
+            await().atMost(PATIENCE).until(() -> response.isDone() || Files.exists(gate()));
+            assertThat(response).isNotDone();
+            return response;
+        }
+
+        void resume() throws IOException {
+            Files.deleteIfExists(gate());
+            process.signal("CONT");
+        }
     }
 
-    private CompletableFuture<String> increment(int port) {
-        HttpRequest request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + "/counters/a"))
-                .POST(HttpRequest.BodyPublishers.noBody())
-                .build();
-        return http.sendAsync(request, HttpResponse.BodyHandlers.ofString()).thenApply(HttpResponse::body);
+    @BeforeAll
+    @Timeout(400)
+    static void start() {
+        postgres = new PostgresServer();
+        first = Instance.start("--mortise.options.lease=" + LEASE);
+        second = Instance.start("--mortise.options.lease=30s");
+        started = postgres.text("SELECT clock_timestamp()");
+    }
+
+    @AfterEach
+    void resume() throws IOException {
+        first.resume();
+    }
+
+    @AfterAll
+    static void stop() {
+        for (Instance instance : new Instance[] {first, second}) {
+            if (instance != null) {
+                instance.process().close();
+            }
+        }
+        postgres.close();
+    }
+
+    private static String open() {
+        return second.post("/accounts").join();
+    }
+
+    private static long balance(String account) {
+        return Long.parseLong(postgres.text("SELECT balance FROM account WHERE id = '" + account + "'"));
+    }
+
+    private static boolean isAcknowledgement(String response) {
+        return response.matches("\\d+");
+    }
+
+    private static CompletableFuture<Void> clients(int count, IntConsumer client) {
+        return CompletableFuture.allOf(IntStream.range(0, count)
+                .mapToObj(i -> CompletableFuture.runAsync(() -> client.accept(i), task -> new Thread(task).start()))
+                .toArray(CompletableFuture<?>[]::new));
     }
 
     @Test
-    void noIncrementIsLostAndTheJobRunsOncePerInterval() {
-        try (PostgresServer postgres = new PostgresServer();
-                ServerProcess first = new ServerProcess();
-                ServerProcess second = new ServerProcess()) {
-            int[] ports = {start(first, postgres), start(second, postgres)};
-            String since = postgres.text("SELECT clock_timestamp()");
-
-            List<CompletableFuture<String>> responses = IntStream.range(0, INCREMENTS)
-                    .mapToObj(i -> increment(ports[i % 2]))
-                    .toList();
-            assertThat(responses.stream().map(CompletableFuture::join))
-                    .containsExactlyInAnyOrderElementsOf(IntStream.rangeClosed(1, INCREMENTS)
-                            .mapToObj(String::valueOf)
-                            .toList());
-            assertThat(postgres.text("SELECT amount FROM counter")).isEqualTo(String.valueOf(INCREMENTS));
-
-            String runs = "FROM report WHERE written > '" + since + "'";
-            await().atMost(Duration.ofMinutes(1))
-                    .until(() -> Integer.parseInt(postgres.text("SELECT count(*) " + runs)) >= 4);
-            // A row is written some time after its mark, so single gaps vary. The first row may belong to an earlier
-            // mark.
-            String most = "2 + extract(epoch FROM clock_timestamp() - '" + since + "') / " + INTERVAL_SECONDS;
-            assertThat(postgres.text("SELECT (count(*) <= " + most + ")::text " + runs))
-                    .isEqualTo("true");
+    void theBalanceEqualsTheAcknowledgedDepositsAfterAPauseUnderLoad() throws IOException {
+        String account = open();
+        Queue<String> responses = new ConcurrentLinkedQueue<>();
+        AtomicBoolean running = new AtomicBoolean(true);
+        CompletableFuture<Void> load = clients(8, i -> {
+            while (running.get()) {
+                responses.add((i % 2 == 0 ? first : second).deposit(account));
+            }
+        });
+        try {
+            await().atMost(PATIENCE).until(() -> balance(account) >= 100);
+            // The gate makes sure that the instance holds the lock when it is stopped.
+            CompletableFuture<String> paused =
+                    first.postUntilGate("/accounts/" + account + "/deposits?amount=1&gate=" + Gate.BEFORE_FENCE);
+            first.process().signal("STOP");
+            long atPause = balance(account);
+            await().atMost(PATIENCE).until(() -> balance(account) >= atPause + 50);
+            first.resume();
+            assertThat(paused.join()).isEqualTo(CONFLICT);
+            long atResumption = balance(account);
+            await().atMost(PATIENCE).until(() -> balance(account) >= atResumption + 100);
+        } finally {
+            running.set(false);
         }
+        load.join();
+
+        assertThat(responses.stream()
+                        .filter(TwoInstancesTest::isAcknowledgement)
+                        .map(Long::valueOf))
+                .as("each acknowledgement is the new balance")
+                .containsExactlyInAnyOrderElementsOf(
+                        LongStream.rangeClosed(1, balance(account)).boxed().toList());
+    }
+
+    /** The paused holder deposits 1, and the newer one 100. */
+    @ParameterizedTest(name = "/{0}, paused {1}")
+    @CsvSource({
+        "accounts, BEFORE_FENCE, " + CONFLICT + ", 100",
+        "accounts, AFTER_FENCE, " + CONFLICT + ", 100",
+        "accounts, AT_COMMIT, 1, 101",
+        "jdbc, BEFORE_FENCE, StaleTokenException, 100",
+        "jdbc, AFTER_FENCE, LeaseLostException, 100",
+        "jdbc, AT_COMMIT, 1, 101"
+    })
+    void aPausedHolderCommitsBeforeTheNextOneReadsOrNotAtAll(String api, Gate gate, String response, long balance)
+            throws IOException {
+        String account = open();
+        String deposits = "/" + api + "/" + account + "/deposits?amount=";
+        CompletableFuture<String> paused = first.postUntilGate(deposits + "1&gate=" + gate);
+        first.process().signal("STOP");
+
+        CompletableFuture<String> newer = second.post(deposits + 100);
+        String waitsAtFence = "SELECT count(*) FROM pg_stat_activity"
+                + " WHERE wait_event_type = 'Lock' AND query LIKE '%mortise_fence%'";
+        await().atMost(PATIENCE)
+                .until(() -> newer.isDone() || postgres.text(waitsAtFence).equals("1"));
+        assertThat(newer.isDone()).as("the newer holder has passed the fence").isEqualTo(gate == Gate.BEFORE_FENCE);
+        first.resume();
+
+        assertThat(paused.join()).isEqualTo(response);
+        assertThat(newer.join()).isEqualTo(String.valueOf(balance));
+        assertThat(balance(account)).isEqualTo(balance);
+    }
+
+    /** Under open-in-view, each request keeps one of the pool's 10 connections from its first read. */
+    @Test
+    void moreClientsThanConnectionsDoNotStarveTheLocks() {
+        clients(30, client -> {
+                    String account = open();
+                    for (int i = 1; i <= 10; i++) {
+                        assertThat(second.deposit(account)).isEqualTo(String.valueOf(i));
+                    }
+                })
+                .join();
+    }
+
+    @Test
+    void aJobThatFillsThePoolKeepsItsLease() throws IOException {
+        CompletableFuture<String> job = first.postUntilGate("/batch");
+
+        assertThat(second.post("/batch/try").join()).as("a wait of two leases").isEqualTo("LockBusyException");
+        first.resume();
+
+        assertThat(job.join()).isEqualTo("true");
+    }
+
+    @Test
+    void theReportIsWrittenAtMostOncePerInterval() {
+        String runs = "FROM report WHERE written > '" + started + "'";
+        await().atMost(PATIENCE).until(() -> Integer.parseInt(postgres.text("SELECT count(*) " + runs)) >= 4);
+        // A row is written some time after its mark, so single gaps vary. Each instance's first row may belong to an
+        // earlier mark.
+        String most = "3 + extract(epoch FROM clock_timestamp() - '" + started + "') / " + INTERVAL_SECONDS;
+        assertThat(postgres.text("SELECT (count(*) <= " + most + ")::text " + runs))
+                .isEqualTo("true");
     }
 }

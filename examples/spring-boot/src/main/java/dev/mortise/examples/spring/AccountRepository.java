@@ -1,0 +1,5 @@
+package dev.mortise.examples.spring;
+
+import org.springframework.data.jpa.repository.JpaRepository;
+
+public interface AccountRepository extends JpaRepository<Account, String> {}
