@@ -36,18 +36,7 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-spring-boot-starter</artifactId>
     </dependency>
-    <dependency>
-      <groupId>dev.mortise</groupId>
-      <artifactId>lock-BACKEND</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>dev.mortise</groupId>
-      <artifactId>lock-shedlock</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>dev.mortise</groupId>
-      <artifactId>lock-spring-integration</artifactId>
-    </dependency>
+    <!-- DEPENDENCIES -->
   </dependencies>
 
   <build>

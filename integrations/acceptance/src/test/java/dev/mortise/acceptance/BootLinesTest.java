@@ -5,18 +5,15 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
-import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
@@ -33,15 +30,15 @@ import org.junit.jupiter.params.provider.MethodSource;
 class BootLinesTest {
     private static final Duration LEASE = Duration.ofSeconds(6);
     private static final Duration PATIENCE = Duration.ofSeconds(90);
-    private static final HttpClient HTTP =
-            HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+    private static final Path SOURCE = Path.of("src/test/java/dev/mortise/acceptance/outside/OutsideApplication.java");
 
     @TempDir
     private static Path folder;
 
     private static OutsideBuild build;
 
-    private final int port = Ports.free();
+    @AutoClose
+    private final RunningJar application = new RunningJar();
 
     @BeforeAll
     static void prepare() throws IOException {
@@ -49,38 +46,41 @@ class BootLinesTest {
     }
 
     static Stream<Arguments> combinations() {
-        return Stream.of(System.getProperty("mortise.boot-versions").split(",", -1))
+        return OutsideBuild.BOOT_VERSIONS.stream()
                 .flatMap(boot -> LiveBackend.KINDS.stream().map(kind -> Arguments.of(boot, kind)));
-    }
-
-    private CompletableFuture<String> send(String path) {
-        HttpRequest request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + path))
-                .timeout(PATIENCE)
-                .build();
-        return HTTP.sendAsync(request, HttpResponse.BodyHandlers.ofString()).thenApply(HttpResponse::body);
     }
 
     private void awaitResponse(String path, String part) {
         await().atMost(PATIENCE)
-                .untilAsserted(() -> assertThat(send(path).join()).contains(part));
+                .untilAsserted(() -> assertThat(application.send(path).join()).contains(part));
     }
 
     @ParameterizedTest(name = "Boot {0} on {1}")
     @MethodSource("combinations")
     void locksWaitsRenewsTimesOutAndShutsDown(String boot, String kind) throws Exception {
-        Path jar = build.fatJar(boot, kind);
-        try (LiveBackend backend = LiveBackend.start(kind);
-                ServerProcess application = new ServerProcess()) {
-            start(application, jar, backend);
+        Path jar = build.fatJar(
+                boot,
+                "OutsideApplication",
+                Files.readString(SOURCE),
+                List.of(
+                        "dev.mortise:lock-" + kind,
+                        "dev.mortise:lock-shedlock",
+                        "dev.mortise:lock-spring-integration"));
+        try (LiveBackend backend = LiveBackend.start(kind)) {
+            application.start(jar, "--mortise.uri=" + backend.uri(), "--mortise.options.lease=" + LEASE);
             try {
                 locksAndWaits(backend);
-                assertThat(send("/hold/renewed/" + LEASE.plusSeconds(1).toMillis())
+                assertThat(application
+                                .send("/hold/renewed/" + LEASE.plusSeconds(1).toMillis())
                                 .join())
                         .startsWith("token ");
-                assertThat(send("/adapters").join()).isEqualTo("skipped");
-                assertThat(send("/actuator/metrics/mortise.lock.hold").join()).contains("TOTAL_TIME");
+                assertThat(application.send("/adapters").join()).isEqualTo("skipped");
+                assertThat(application
+                                .send("/actuator/metrics/mortise.lock.hold")
+                                .join())
+                        .contains("TOTAL_TIME");
                 meetsATimeout(backend);
-                shutsDown(application, backend);
+                shutsDown(backend);
                 assertThat(application.log())
                         .doesNotContain("NoSuchMethodError", "NoClassDefFoundError", "AbstractMethodError");
             } catch (AssertionError | RuntimeException e) {
@@ -89,31 +89,13 @@ class BootLinesTest {
         }
     }
 
-    private void start(ServerProcess application, Path jar, LiveBackend backend) {
-        application.start(
-                attempt -> new ProcessBuilder(
-                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                        "-XX:TieredStopAtLevel=1",
-                        "-XX:+UseSerialGC",
-                        "-Djava.io.tmpdir=" + application.folder(),
-                        "-jar",
-                        jar.toString(),
-                        "--server.address=127.0.0.1",
-                        "--server.port=" + port,
-                        "--management.endpoints.web.exposure.include=health,metrics",
-                        "--management.endpoint.health.show-details=always",
-                        "--mortise.uri=" + backend.uri(),
-                        "--mortise.options.lease=" + LEASE),
-                ServerProcess.listensOn(port));
-    }
-
     private void locksAndWaits(LiveBackend backend) throws Exception {
-        assertThat(send("/wait/a").join()).startsWith("token ");
+        assertThat(application.send("/wait/a").join()).startsWith("token ");
         awaitResponse("/actuator/health/mortise", "\"UP\"");
         try (LockClient rival = LockClient.connect(backend.uri())) {
             Lease lease = rival.lock("outside:a").acquire();
-            CompletableFuture<String> waiting = send("/wait/a");
-            assertThat(send("/hold/a/0").join()).contains("LockBusyException");
+            CompletableFuture<String> waiting = application.send("/wait/a");
+            assertThat(application.send("/hold/a/0").join()).contains("LockBusyException");
             assertThat(waiting).isNotDone();
             lease.close();
             assertThat(Long.parseLong(waiting.join().replace("token ", ""))).isGreaterThan(lease.token());
@@ -123,21 +105,21 @@ class BootLinesTest {
     private void meetsATimeout(LiveBackend backend) {
         backend.signal("STOP");
         try {
-            assertThat(send("/hold/paused/0").join()).contains("LockStoreException");
-            assertThat(send("/actuator/health/mortise").join()).contains("\"DOWN\"");
+            assertThat(application.send("/hold/paused/0").join()).contains("LockStoreException");
+            assertThat(application.send("/actuator/health/mortise").join()).contains("\"DOWN\"");
         } finally {
             backend.signal("CONT");
         }
         awaitResponse("/hold/paused/0", "token ");
     }
 
-    private void shutsDown(ServerProcess application, LiveBackend backend) throws Exception {
+    private void shutsDown(LiveBackend backend) throws Exception {
         try (LockClient rival = LockClient.connect(backend.uri())) {
-            CompletableFuture<String> running = send("/hold/last/3000");
+            CompletableFuture<String> running = application.send("/hold/last/3000");
             await().atMost(PATIENCE)
                     .until(() ->
                             running.isDone() || rival.holder("outside:last").isPresent());
-            application.stop("TERM");
+            application.stop();
             assertThat(running.join())
                     .as("a request in progress keeps its lock")
                     .startsWith("token ");

@@ -7,10 +7,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /** Builds fat jars under Boot's parent POM, from the POMs and jars of this build. */
 final class OutsideBuild {
-    private static final Path SOURCE = Path.of("src/test/java/dev/mortise/acceptance/outside/OutsideApplication.java");
+    static final List<String> BOOT_VERSIONS =
+            List.of(System.getProperty("mortise.boot-versions").split(",", -1));
 
     private final Path folder;
     private final PrivateMaven maven;
@@ -39,18 +41,25 @@ final class OutsideBuild {
         }
     }
 
-    synchronized Path fatJar(String boot, String kind) throws Exception {
-        Path project = folder.resolve(boot + "-" + kind);
-        Files.copy(
-                SOURCE,
-                Files.createDirectories(project.resolve("src/main/java")).resolve(SOURCE.getFileName()));
+    /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT}. */
+    synchronized Path fatJar(String boot, String mainClass, String source, List<String> dependencies) throws Exception {
+        Path project = Files.createTempDirectory(folder, boot);
+        Files.writeString(
+                Files.createDirectories(project.resolve("src/main/java")).resolve(mainClass + ".java"), source);
         Files.writeString(
                 project.resolve("pom.xml"),
                 Files.readString(Path.of("src/test/resources/outside-pom.xml"))
                         .replace("BOOT_VERSION", boot)
                         .replace("MORTISE_VERSION", VERSION)
-                        .replace("BACKEND", kind));
+                        .replace(
+                                "<!-- DEPENDENCIES -->",
+                                dependencies.stream().map(OutsideBuild::xml).collect(Collectors.joining())));
         maven.run(project, "-Dmaven.test.skip", "package");
         return project.resolve("target/outside-1.jar");
+    }
+
+    private static String xml(String dependency) {
+        return "<dependency><groupId>" + dependency.replace(":", "</groupId><artifactId>")
+                + "</artifactId></dependency>";
     }
 }

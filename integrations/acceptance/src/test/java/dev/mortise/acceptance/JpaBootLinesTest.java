@@ -1,0 +1,189 @@
+package dev.mortise.acceptance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.jdbc.PostgresServer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.AfterParameterizedClassInvocation;
+import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.FieldSource;
+
+/** A JPA application on each Boot line's defaults, with that line's Hibernate, HikariCP, retries and Actuator. */
+@Slow("builds two applications")
+@EnabledIfSystemProperty(
+        named = "mortise.thorough",
+        matches = "true",
+        disabledReason = "builds two applications; run ./verify --thorough integrations/acceptance")
+@ParameterizedClass(name = "Boot {0}")
+@FieldSource("dev.mortise.acceptance.OutsideBuild#BOOT_VERSIONS")
+class JpaBootLinesTest {
+    private static final Duration PATIENCE = Duration.ofSeconds(60);
+
+    @TempDir
+    private static Path folder;
+
+    private static PostgresServer postgres;
+    private static RunningJar application;
+    private static LockClient rival;
+
+    @Parameter
+    private String boot;
+
+    /** Boot 3 has retries from Spring Retry, and Boot 4 from the framework. */
+    private static Path build(String boot) throws Exception {
+        boolean three = boot.startsWith("3.");
+        String retry = "@org.springframework." + (three ? "retry" : "resilience") + ".annotation.";
+        String source = Files.readString(Path.of("src/test/resources/JpaApplication.java"))
+                .replace("@ENABLE_RETRY", retry + (three ? "EnableRetry" : "EnableResilientMethods"))
+                .replace("@RETRYABLE", retry + "Retryable");
+        List<String> dependencies = Stream.concat(
+                        Stream.of(
+                                "org.springframework.boot:spring-boot-starter-data-jpa",
+                                "org.springframework.boot:spring-boot-starter-cache"),
+                        three ? Stream.of("org.springframework.retry:spring-retry") : Stream.empty())
+                .toList();
+        return new OutsideBuild(Files.createDirectory(folder.resolve(boot)))
+                .fatJar(boot, "JpaApplication", source, dependencies);
+    }
+
+    @BeforeParameterizedClassInvocation
+    @Timeout(600)
+    static void start(String boot) throws Exception {
+        postgres = new PostgresServer();
+        application = new RunningJar();
+        rival = LockClient.connect(postgres.url() + "?user=test&strategy=table");
+        postgres.sql(
+                "CREATE DATABASE other",
+                "CREATE TABLE account (id text PRIMARY KEY, balance bigint NOT NULL)",
+                "INSERT INTO account VALUES ('busy', 0), ('lost', 0), ('timed', 0)");
+        application.start(
+                build(boot),
+                "--spring.datasource.url=" + postgres.url(),
+                "--spring.datasource.username=test",
+                "--mortise.data-source=dataSource",
+                "--mortise.options.lease=10s",
+                "--mortise.stores.other.uri=" + postgres.url("other") + "?user=test");
+    }
+
+    @AfterParameterizedClassInvocation
+    static void stop() {
+        try (PostgresServer server = postgres;
+                RunningJar jar = application;
+                LockClient client = rival) {
+            assertThat(jar.log()).doesNotContain("NoSuchMethodError", "NoClassDefFoundError", "AbstractMethodError");
+        }
+    }
+
+    private static String get(String path) {
+        return application.send(path).join();
+    }
+
+    private static String balance(String id) {
+        return postgres.text("SELECT balance FROM account WHERE id = '" + id + "'");
+    }
+
+    @Test
+    void fencedDepositsAddUpAfterAReadBeforeTheLock() {
+        List<CompletableFuture<String>> responses = Stream.generate(() -> application.send("/deposit/busy"))
+                .limit(50)
+                .toList();
+
+        assertThat(responses.stream().map(CompletableFuture::join))
+                .containsExactlyInAnyOrderElementsOf(
+                        IntStream.rangeClosed(1, 50).mapToObj(String::valueOf).toList());
+        assertThat(balance("busy")).isEqualTo("50");
+        assertThat(postgres.text("SELECT count(*) FROM mortise_fence WHERE resource = 'account:busy'"))
+                .isEqualTo("1");
+        assertThat(application.log()).doesNotContain("stale entities");
+    }
+
+    @Test
+    void aLostLeaseRollsBack() {
+        CompletableFuture<String> response = application.send("/lose/lost");
+        await().atMost(PATIENCE).until(() -> rival.holder("unfenced:lost").isPresent());
+
+        String owner = rival.holder("unfenced:lost").orElseThrow().owner();
+        assertThat(rival.revoke("unfenced:lost", owner)).isPresent();
+
+        assertThat(response.join()).contains("LeaseLostException");
+        assertThat(balance("lost")).isEqualTo("0");
+    }
+
+    @Test
+    void theLocksHaveAPoolOfTheirOwn() {
+        assertThat(application.log())
+                .contains("mortise-dataSource - Start completed")
+                .doesNotContain("Mortise shares the connections");
+    }
+
+    @Test
+    void aCacheHitTakesNoLock() throws InterruptedException {
+        String token = get("/cached/hit");
+
+        try (Lease hit = rival.lock("cached:hit").acquire();
+                Lease miss = rival.lock("cached:miss").acquire()) {
+            assertThat(get("/cached/hit")).containsOnlyDigits().isEqualTo(token);
+            assertThat(get("/cached/miss")).contains("LockBusyException");
+        }
+    }
+
+    @Test
+    void aRetriedJobMakesAllItsAttemptsAndThenFails() {
+        int attemptsByDefault = boot.startsWith("3.") ? 3 : 4;
+
+        assertThat(get("/retried")).isEqualTo("java.lang.IllegalStateException: attempt " + attemptsByDefault);
+        assertThat(get("/retried")).as("the next call is skipped").isEmpty();
+    }
+
+    @Test
+    void aQualifierSelectsTheNamedStore() {
+        assertThat(get("/other/named")).containsOnlyDigits();
+
+        assertThat(rival.holder("named")).isEmpty();
+        try (LockClient other = LockClient.connect(postgres.url("other") + "?user=test")) {
+            assertThat(other.holder("named")).isPresent();
+        }
+    }
+
+    @Test
+    void theEndpointListsLocksByPrefix() throws InterruptedException {
+        try (Lease one = rival.lock("shop/eu/1").acquire();
+                Lease two = rival.lock("shop/us/1").acquire()) {
+            assertThat(get("/actuator/mortise")).contains("otherLockClient", "shop/eu/1", "shop/us/1");
+            assertThat(get("/actuator/mortise/shop/eu"))
+                    .contains("shop/eu/1", "\"token\":\"" + one.token() + "\"")
+                    .doesNotContain("shop/us/1");
+        }
+    }
+
+    @Test
+    void healthCoversBothStores() {
+        assertThat(get("/actuator/health/mortise")).contains("\"UP\"", "mortiseLockClient", "otherLockClient");
+    }
+
+    @Test
+    void waitsAndHoldsAreTimed() {
+        assertThat(get("/deposit/timed")).isEqualTo("1");
+
+        assertThat(get("/actuator/metrics/mortise.locked.wait?tag=name:account&tag=outcome:acquired"))
+                .contains("TOTAL_TIME");
+        assertThat(get("/actuator/metrics/mortise.locked.hold?tag=name:account"))
+                .contains("TOTAL_TIME");
+    }
+}
