@@ -69,6 +69,8 @@ final class CacheProbe {
                         .skip(1)
                         .filter(advice ->
                                 !(advice instanceof TransactionInterceptor || advice instanceof InsideTransaction))
+                        // Spring Retry advises every method of a bean that has a @Retryable one.
+                        .filter(advice -> !advice.getClass().getName().startsWith("org.springframework.retry."))
                         .findFirst()
                         .filter(cache::equals)
                         .isPresent();
