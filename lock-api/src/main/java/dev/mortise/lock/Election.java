@@ -100,7 +100,8 @@ public final class Election implements AutoCloseable {
     }
 
     private void warnIfRunning(Leadership ending) {
-        if (!ending.term().ended().isDone()) {
+        Throwable running = ending.term().stackTrace();
+        if (running != null) {
             LOG.log(
                     Level.WARNING,
                     describe(ending) + " has not ended " + Nanos.seconds(context.callTimeout())
@@ -109,7 +110,7 @@ public final class Election implements AutoCloseable {
                                     ? "it keeps the lock and no candidate leads"
                                     : "it may overlap with the next leader, and this candidate does not campaign")
                             + "; make the body return when it is interrupted",
-                    ending.term().stackTrace());
+                    running);
         }
     }
 

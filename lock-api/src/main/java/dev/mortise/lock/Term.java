@@ -14,7 +14,7 @@ interface Term {
     /** Whether the work runs on the calling thread, which therefore cannot wait for it. */
     boolean isCaller();
 
-    /** Shows where the body is running, if that is known. */
+    /** Shows where the user's code is running. Null once it has returned, although the release may still be in progress. */
     default @Nullable Throwable stackTrace() {
         return null;
     }

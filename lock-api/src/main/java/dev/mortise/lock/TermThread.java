@@ -16,6 +16,7 @@ final class TermThread implements Term {
     private boolean running;
 
     private boolean interrupted;
+    private volatile boolean inUserCode;
 
     /** If present, the term outlasts the body, and this ends it. */
     private final @Nullable LockBody<?> lost;
@@ -51,6 +52,7 @@ final class TermThread implements Term {
                 return false;
             }
             running = true;
+            inUserCode = true;
         }
         try (AutoCloseable end = () -> stop(lease)) {
             body.run(lease);
@@ -61,6 +63,8 @@ final class TermThread implements Term {
                 }
             }
             return true;
+        } finally {
+            inUserCode = false;
         }
     }
 
@@ -92,7 +96,10 @@ final class TermThread implements Term {
     }
 
     @Override
-    public Throwable stackTrace() {
+    public @Nullable Throwable stackTrace() {
+        if (!inUserCode) {
+            return null;
+        }
         Throwable trace = new Throwable("the body is running here, on " + thread.getName());
         trace.setStackTrace(thread.getStackTrace());
         return trace;
