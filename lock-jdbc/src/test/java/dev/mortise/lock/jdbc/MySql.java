@@ -37,6 +37,14 @@ final class MySql {
     static Path install() throws IOException {
         Path made = Files.createTempDirectory("mmys");
         List<String> command = new ArrayList<>(List.of(
+                // Backdates the certificate that MySQL generates, or a client whose clock the kit sets back would
+                // refuse it.
+                "env",
+                "FAKETIME_DONT_FAKE_MONOTONIC=1",
+                "FAKETIME_FORCE_MONOTONIC_FIX=0",
+                "faketime",
+                "-f",
+                "-30d",
                 program(),
                 "--no-defaults",
                 "--initialize-insecure",
