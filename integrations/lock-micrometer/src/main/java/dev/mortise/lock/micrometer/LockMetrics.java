@@ -47,10 +47,10 @@ import java.util.function.Function;
  */
 public final class LockMetrics implements LockListener, MeterBinder {
     private static final int MOST_NAMES = 100;
-    private static final Function<String, Iterable<Tag>> NO_TAGS = name -> Tags.empty();
 
     private final CompositeMeterRegistry registry = new CompositeMeterRegistry();
     private final Tags commonTags;
+    private final boolean hasNameTags;
     private final Function<String, Iterable<Tag>> nameTags;
     private final Map<Tags, Meters> meters = new ConcurrentHashMap<>();
 
@@ -69,7 +69,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
 
     /** Creates meters with these tags, which can distinguish several clients. */
     public LockMetrics(Iterable<Tag> tags) {
-        this(tags, NO_TAGS);
+        this(tags, name -> Tags.empty(), false);
     }
 
     /**
@@ -78,6 +78,11 @@ public final class LockMetrics implements LockListener, MeterBinder {
      * @param nameTags must return the same keys for all names, and few different values
      */
     public LockMetrics(Iterable<Tag> tags, Function<String, Iterable<Tag>> nameTags) {
+        this(tags, nameTags, true);
+    }
+
+    private LockMetrics(Iterable<Tag> tags, Function<String, Iterable<Tag>> nameTags, boolean hasNameTags) {
+        this.hasNameTags = hasNameTags;
         this.commonTags = Tags.of(tags);
         this.nameTags = Objects.requireNonNull(nameTags, "nameTags");
     }
@@ -97,7 +102,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
                     .description("Leases that this client holds")
                     .tags(commonTags)
                     .register(registry);
-            if (nameTags.equals(NO_TAGS)) {
+            if (!hasNameTags) {
                 // The counters start at zero.
                 meters.computeIfAbsent(commonTags, tags -> new Meters(registry, tags));
             }
