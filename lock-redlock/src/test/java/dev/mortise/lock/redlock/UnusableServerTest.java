@@ -135,6 +135,17 @@ class UnusableServerTest {
     }
 
     @Test
+    void holderIsFoundAlthoughOneOfItsTwoServersHasADroppedConnection() throws Exception {
+        three.initialise();
+        LockBackend client = three.client();
+        Hold hold = holds.sure(client, "x", LEASE);
+        await().until(() -> holds.renew(client, hold) && three.isEverywhere("x"));
+        three.servers.get(1).ask("DEL", Deployment.lockKey("x"));
+        three.proxies.get(0).dropSilently(begun);
+        assertThat(client.holder("x")).isPresent();
+    }
+
+    @Test
     void splitRenewalIsUnknownUntilTheSilentServerResponds() throws Exception {
         three.initialise();
         LockBackend client = three.client();

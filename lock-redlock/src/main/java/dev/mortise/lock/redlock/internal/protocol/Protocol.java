@@ -153,6 +153,11 @@ public final class Protocol {
 
     /** Reads the claim that holds the name at a majority of the servers, if there is one. */
     public CompletableFuture<Optional<Look>> holder(String name) {
+        // The first repeat can still meet the connection that is being replaced.
+        return holder(name, 2);
+    }
+
+    private CompletableFuture<Optional<Look>> holder(String name, int repeats) {
         CompletableFuture<Optional<Look>> result = new CompletableFuture<>();
         List<Look> looks = new ArrayList<>();
         quorum.gather(null, node -> quorum.node(node).look(name), new Quorum.Counting<Optional<Look>>() {
@@ -182,6 +187,15 @@ public final class Protocol {
             public void end(int responses, @Nullable StoreFailure noMajority) {
                 if (noMajority != null) {
                     result.completeExceptionally(noMajority);
+                } else if (repeats > 0 && found().isEmpty() && !looks.isEmpty() && responses < quorum.size()) {
+                    // A silent server may complete a majority, and may only have lost its connection.
+                    CompletableFuture<?> unused = holder(name, repeats - 1).whenComplete((look, failure) -> {
+                        if (failure == null) {
+                            result.complete(look);
+                        } else {
+                            result.completeExceptionally(failure);
+                        }
+                    });
                 } else {
                     result.complete(found());
                 }
