@@ -96,6 +96,17 @@ public final class Deadline implements AutoCloseable {
         }
     }
 
+    /** Waits without waking in between, which would lose a place in a queue. Returns false at the deadline. */
+    public boolean awaitInOrder(TimedWait wait) throws InterruptedException {
+        while (true) {
+            try {
+                return wait.await(left(), TimeUnit.NANOSECONDS);
+            } catch (InterruptedException e) {
+                throwOrDefer(e);
+            }
+        }
+    }
+
     /** Returns false at the deadline, or within 100 ms after {@code cancelled} becomes true. */
     public boolean await(TimedWait wait, BooleanSupplier cancelled) throws InterruptedException {
         while (true) {
