@@ -5,6 +5,8 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.Failures;
+import dev.mortise.lock.redis.internal.connection.Pipelines;
+import dev.mortise.lock.redis.internal.connection.Pipelines.Response;
 import dev.mortise.lock.redis.internal.connection.Replies;
 import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.redis.internal.connection.Subscriber;
@@ -29,6 +31,7 @@ final class Acquisition {
 
     private final Settings settings;
     private final Connections connections;
+    private final Pipelines pipelines;
     private final Waiters waiters;
     private final Subscriber subscriber;
     private final Contention contention;
@@ -38,6 +41,7 @@ final class Acquisition {
     Acquisition(
             Settings settings,
             Connections connections,
+            Pipelines pipelines,
             Waiters waiters,
             Subscriber subscriber,
             Contention contention,
@@ -45,6 +49,7 @@ final class Acquisition {
             Replicas replication) {
         this.settings = settings;
         this.connections = connections;
+        this.pipelines = pipelines;
         this.waiters = waiters;
         this.subscriber = subscriber;
         this.contention = contention;
@@ -155,34 +160,37 @@ final class Acquisition {
             throws InterruptedException {
         String tried = "acquire " + keys;
         long callTimeout = settings.context().callTimeout().toNanos();
+        // No request may outlast the patience plus one call timeout.
+        Deadline deadline = end.plus(callTimeout).part(callTimeout);
+        List<String> scriptKeys = acquireKeys(keys, claim.owner());
+        List<String> arguments = acquireArguments(claim.owner(), lease, queueEntry);
         try {
-            return connections.call(
-                    Connections.Lane.ACQUIRES,
-                    settings.slot(keys),
-                    null,
-                    // No request may outlast the patience plus one call timeout.
-                    end.plus(callTimeout).part(callTimeout),
-                    (connection, wait) -> {
-                        long since = settings.context().nanoTime();
-                        Object response = connection.run(
-                                wait,
-                                Script.ACQUIRE,
-                                acquireKeys(keys, claim.owner()),
-                                acquireArguments(claim.owner(), lease, queueEntry));
-                        if (response instanceof Long rest) {
-                            if (Thread.interrupted()) {
-                                throw new InterruptedException();
-                            }
-                            return new Reply(null, rest, since);
-                        }
-                        Grant grant = claim.granted(Duration.ofMillis(lease), Replies.token(response, tried), since);
-                        if (Thread.interrupted()) {
-                            release.giveBack(connection, wait, keys, claim);
-                            throw new InterruptedException();
-                        }
-                        replication.require(connection, wait, keys, claim, "the lock");
-                        return new Reply(grant, 0, since);
-                    });
+            Response response = settings.replicas() == 0
+                    ? pipelines.run(settings.slot(keys), deadline, Script.ACQUIRE, scriptKeys, arguments)
+                    // WAIT must follow on the grant's connection.
+                    : connections.call(
+                            Connections.Lane.ACQUIRES, settings.slot(keys), null, deadline, (connection, wait) -> {
+                                long sent = settings.context().nanoTime();
+                                Object value = connection.run(wait, Script.ACQUIRE, scriptKeys, arguments);
+                                if (value instanceof byte[]
+                                        && !Thread.currentThread().isInterrupted()) {
+                                    replication.require(connection, wait, keys, claim, "the lock");
+                                }
+                                return new Response(value, sent);
+                            });
+            Reply reply = response.value() instanceof Long rest
+                    ? new Reply(null, rest, response.sent())
+                    : new Reply(
+                            claim.granted(
+                                    Duration.ofMillis(lease), Replies.token(response.value(), tried), response.sent()),
+                            0,
+                            response.sent());
+            if (Thread.interrupted()) {
+                // If this release fails, the engine retries it.
+                boolean unused = reply.grant() == null || release.tryRelease(claim);
+                throw new InterruptedException();
+            }
+            return reply;
         } catch (StoreFailure e) {
             if (queued && e.mayHaveTakenEffect()) {
                 release.recordLostResponse(claim.owner());

@@ -4,6 +4,7 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.redis.internal.connection.Pipelines;
 import dev.mortise.lock.redis.internal.connection.Subscriber;
 import dev.mortise.lock.redis.internal.connection.Waiters;
 import dev.mortise.lock.spi.Attempt;
@@ -59,6 +60,8 @@ final class RedisBackend implements LockBackend, ServerVersions {
 
     private final Settings settings;
     private final Connections connections;
+    private final Pipelines acquires;
+    private final Pipelines releases;
     final Waiters waiters;
     private final Subscriber subscriber;
     private final Contention contention;
@@ -76,9 +79,12 @@ final class RedisBackend implements LockBackend, ServerVersions {
         subscriber = new Subscriber(
                 connections, waiters, settings.context().callTimeout().toNanos());
         contention = new Contention(waiters);
-        release = new Release(settings, connections, contention);
+        acquires = new Pipelines(connections, Connections.Lane.ACQUIRES, settings.context());
+        releases = new Pipelines(connections, Connections.Lane.OTHERS, settings.context());
+        release = new Release(settings, releases, contention);
         Replicas replicas = new Replicas(settings, release);
-        acquisition = new Acquisition(settings, connections, waiters, subscriber, contention, release, replicas);
+        acquisition =
+                new Acquisition(settings, connections, acquires, waiters, subscriber, contention, release, replicas);
         renewal = new RenewalBatch(settings, connections, replicas);
         marks = new Marks(settings, connections, replicas);
         listing = new Listing(settings, connections);
@@ -171,5 +177,7 @@ final class RedisBackend implements LockBackend, ServerVersions {
         // Waiters leave their queues first, or a release could pass them a lock that nobody uses.
         subscriber.close(settings.context().callTimeout().dividedBy(4));
         connections.close();
+        acquires.close();
+        releases.close();
     }
 }

@@ -2,7 +2,8 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.redis.internal.connection.Connections;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.redis.internal.connection.Pipelines;
 import dev.mortise.lock.redis.internal.connection.Replies;
 import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.redis.internal.connection.TimedConnection;
@@ -15,7 +16,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import redis.clients.jedis.CommandArguments;
-import redis.clients.jedis.exceptions.JedisException;
 
 /** Ends claims with {@code release.lua}, which also passes the lock to the next waiter. Thread-safe. */
 final class Release {
@@ -33,22 +33,36 @@ final class Release {
     private final Map<String, Long> unanswered = new ConcurrentHashMap<>();
 
     private final Settings settings;
-    private final Connections connections;
+    private final Pipelines pipelines;
     private final Contention contention;
 
-    Release(Settings settings, Connections connections, Contention contention) {
+    Release(Settings settings, Pipelines pipelines, Contention contention) {
         this.settings = settings;
-        this.connections = connections;
+        this.pipelines = pipelines;
         this.contention = contention;
     }
 
     boolean release(Claim claim) {
         StoredLayout keys = settings.keys(claim.name());
-        Object response = connections.callUninterruptibly(
-                settings.store(),
-                "release " + keys,
-                settings.slot(keys),
-                (connection, wait) -> send(connection, wait, keys, claim.owner()));
+        Object response;
+        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
+            response = pipelines
+                    .run(
+                            settings.slot(keys),
+                            wait,
+                            Script.RELEASE,
+                            releaseKeys(keys, claim.owner()),
+                            releaseArguments(keys, claim.owner()))
+                    .value();
+            if (!(response instanceof Long || response instanceof byte[])) {
+                throw new StoreFailure(
+                        "invalid response", "check that the address is that of a Redis server", true, null);
+            }
+        } catch (StoreFailure e) {
+            throw e.toException(settings.store(), "release " + keys);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
         if (!unanswered.isEmpty()) {
             unanswered.remove(claim.owner());
         }
@@ -68,15 +82,6 @@ final class Release {
         } catch (LockStoreException e) {
             LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);
             return false;
-        }
-    }
-
-    /** Releases over the acquire's connection. If that fails, the engine retries. */
-    void giveBack(TimedConnection connection, Deadline wait, StoredLayout keys, Claim claim) {
-        try {
-            Object unused = send(connection, wait, keys, claim.owner());
-        } catch (JedisException e) {
-            LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);
         }
     }
 

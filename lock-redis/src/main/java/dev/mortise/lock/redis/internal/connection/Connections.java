@@ -3,6 +3,7 @@ package dev.mortise.lock.redis.internal.connection;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.Turnstile;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -72,7 +73,7 @@ public final class Connections implements AutoCloseable {
     private final BackgroundTasks background = new BackgroundTasks();
     private final Watchdog watchdog;
     private final Borrower borrowing;
-    private final Map<LaneOf, Semaphore> lanes = new ConcurrentHashMap<>();
+    private final Map<LaneOf, Turnstile> lanes = new ConcurrentHashMap<>();
 
     // Guarded by this.
     private CompletableFuture<?> refresh = CompletableFuture.completedFuture(true);
@@ -214,8 +215,9 @@ public final class Connections implements AutoCloseable {
      */
     private <T> T attempt(Lane lane, HostAndPort server, boolean asking, Deadline wait, Exchange<T> exchange)
             throws StoreFailure, InterruptedException {
-        Semaphore permits = lanes.computeIfAbsent(new LaneOf(server, lane), key -> new Semaphore(CALLS_PER_LANE));
-        if (!permits.tryAcquire() && !wait.await(permits::tryAcquire, background::isClosed)) {
+        Turnstile turnstile =
+                lanes.computeIfAbsent(new LaneOf(server, lane), key -> new Turnstile(new Semaphore(CALLS_PER_LANE)));
+        if (!turnstile.enter(wait, background::isClosed)) {
             throw background.isClosed()
                     ? StoreFailure.closed()
                     : StoreFailure.temporary(
@@ -247,7 +249,7 @@ public final class Connections implements AutoCloseable {
                 borrowing.giveBack(connection);
             }
         } finally {
-            permits.release();
+            turnstile.leave();
         }
     }
 
