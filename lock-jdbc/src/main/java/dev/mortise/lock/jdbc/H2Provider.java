@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc;
 
 import static dev.mortise.lock.jdbc.internal.h2.H2Url.SCHEME;
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.CONNECTIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.TABLE_STRATEGY;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.USER;
@@ -38,7 +39,7 @@ public final class H2Provider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(TABLE_STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, USER, PASSWORD);
+        return List.of(TABLE_STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, CONNECTIONS, USER, PASSWORD);
     }
 
     @Override
@@ -48,6 +49,7 @@ public final class H2Provider implements BackendProvider {
         return TableBackend.open(
                 new H2Dialect(
                         new H2Url(uri, context.callTimeout()), schema.isEmpty() ? null : schema, LockTable.of(uri)),
-                context);
+                context,
+                uri.get(CONNECTIONS));
     }
 }

@@ -39,7 +39,8 @@ public final class JdbcLocks {
 
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, CALL_TIMEOUT);
     private static final String SCHEMA = "schema";
-    private static final List<String> OPTIONS = List.of(SCHEMA, LockTable.NAME.name(), LockTable.CREATE.name());
+    private static final List<String> OPTIONS =
+            List.of(SCHEMA, LockTable.NAME.name(), LockTable.CREATE.name(), ProviderOptions.CONNECTIONS.name());
 
     /** No token is older than this, so a larger age would prune the same rows. */
     private static final Duration LONGEST_AGE = Duration.ofDays(365 * 200);
@@ -89,7 +90,8 @@ public final class JdbcLocks {
      * during a call or a renewal.
      *
      * @param dataSource the source of connections; the backend never closes it
-     * @param options {@code schema} (on MariaDB and MySQL the database), {@code table} and {@code create-table}
+     * @param options {@code schema} (on MariaDB and MySQL the database), {@code table}, {@code create-table}, and
+     *     {@code connections}, the most that are borrowed at once (default 8)
      * @param context the client's ticker and call timeout, which should be at most a quarter of the shortest lease
      * @throws IllegalArgumentException if an option is unknown or malformed
      * @throws dev.mortise.lock.LockStoreException if the database cannot be used; the message suggests a remedy
@@ -181,7 +183,8 @@ public final class JdbcLocks {
                                 false,
                                 null);
                 },
-                context);
+                context,
+                value(ProviderOptions.CONNECTIONS, options));
     }
 
     private static <T> T value(Option<T> option, Map<String, String> options) {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.CONNECTIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.SESSIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.STRATEGY;
@@ -43,7 +44,7 @@ public final class MariaDbProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
+        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
     }
 
     @Override
@@ -71,9 +72,11 @@ public final class MariaDbProvider implements BackendProvider {
         if (advisory) {
             AdvisoryDialect dialect =
                     mysql ? new MySqlAdvisoryDialect(url, table) : new MariaDbAdvisoryDialect(url, table);
-            return AdvisoryBackend.open(dialect, context, uri.get(SESSIONS));
+            return AdvisoryBackend.open(dialect, context, ProviderOptions.advisoryLimits(uri));
         }
         return TableBackend.open(
-                mysql ? new MySqlDialect(url, null, table) : new MariaDbDialect(url, null, table), context);
+                mysql ? new MySqlDialect(url, null, table) : new MariaDbDialect(url, null, table),
+                context,
+                uri.get(CONNECTIONS));
     }
 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.CONNECTIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.SESSIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.STRATEGY;
@@ -33,7 +34,7 @@ public final class MySqlProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
+        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.CONNECTIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.PASSWORD;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.SESSIONS;
 import static dev.mortise.lock.jdbc.internal.sql.ProviderOptions.STRATEGY;
@@ -41,7 +42,7 @@ public final class PostgresProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, SESSIONS, USER, PASSWORD);
+        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
     }
 
     @Override
@@ -53,7 +54,7 @@ public final class PostgresProvider implements BackendProvider {
                 ? AdvisoryBackend.open(
                         new PostgresAdvisoryDialect(url, uri.get(SCHEMA), table, context.callTimeout()),
                         context,
-                        uri.get(SESSIONS))
-                : TableBackend.open(new PostgresDialect(url, uri.get(SCHEMA), table), context);
+                        ProviderOptions.advisoryLimits(uri))
+                : TableBackend.open(new PostgresDialect(url, uri.get(SCHEMA), table), context, uri.get(CONNECTIONS));
     }
 }

@@ -99,7 +99,8 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
             assertThat(provider.schemes()).containsOnly(Map.entry("jdbc:mariadb", MariaDbAdvisoryDialect.GUARANTEES));
             assertThat(provider.options())
                     .extracting(Option::name)
-                    .containsExactlyInAnyOrder("strategy", "table", "create-table", "sessions", "user", "password");
+                    .containsExactlyInAnyOrder(
+                            "strategy", "table", "create-table", "sessions", "connections", "user", "password");
         });
         for (var guarantees : List.of(InnoDbDialect.GUARANTEES, MariaDbAdvisoryDialect.GUARANTEES)) {
             assertThat(guarantees.exclusionSurvives())

@@ -9,6 +9,7 @@ import dev.mortise.lock.jdbc.internal.mysql.MySqlAdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.mysql.MySqlDialect;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
@@ -99,7 +100,8 @@ final class MariaDbStore extends ServerStore {
         ConnectionSource source = source(context.callTimeout(), wrapping);
         AdvisoryDialect dialect =
                 server.isMySql() ? new MySqlAdvisoryDialect(source, TABLE) : new MariaDbAdvisoryDialect(source, TABLE);
-        return opened(AdvisoryBackend.open(dialect, context, sessions));
+        return opened(AdvisoryBackend.open(
+                dialect, context, new ProviderOptions.AdvisoryLimits(sessions, ProviderOptions.ROW_SESSIONS)));
     }
 
     /** Returns a source of wrapped connections that the backend owns. */

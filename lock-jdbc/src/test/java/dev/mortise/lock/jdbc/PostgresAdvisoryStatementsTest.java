@@ -13,6 +13,7 @@ import dev.mortise.lock.jdbc.internal.advisory.AdvisoryBackend;
 import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -75,7 +76,7 @@ class PostgresAdvisoryStatementsTest {
                         TestStore.TABLE,
                         CALL_TIMEOUT),
                 context(CALL_TIMEOUT),
-                50));
+                new ProviderOptions.AdvisoryLimits(50, ProviderOptions.ROW_SESSIONS)));
         counted = "FROM pg_stat_statements s JOIN pg_roles r ON r.oid = s.userid WHERE r.rolname = '" + role + "'"
                 // Ignore the validation of a session that was idle for a second, which a stalled machine can cause.
                 + " AND s.query <> 'SELECT $1'";

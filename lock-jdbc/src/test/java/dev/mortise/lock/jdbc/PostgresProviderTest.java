@@ -50,7 +50,14 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
             assertThat(provider.options())
                     .extracting(Option::name)
                     .containsExactlyInAnyOrder(
-                            "strategy", "table", "create-table", "schema", "sessions", "user", "password");
+                            "strategy",
+                            "table",
+                            "create-table",
+                            "schema",
+                            "sessions",
+                            "connections",
+                            "user",
+                            "password");
         });
         assertThat(new JdbcProvider().schemes()).containsOnlyKeys("jdbc:sqlite");
     }
@@ -87,6 +94,9 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                         () -> open("jdbc:postgresql://no.such.host/db", Map.of("strategy", "table", "sessions", "3")))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("sessions");
+        assertThatThrownBy(() -> open("jdbc:postgresql://no.such.host/db", Map.of("sessions", "5", "connections", "5")))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining("raise connections");
         assertThatThrownBy(() -> open("jdbc:postgresql://no.such.host/db", Map.of("sessions", "0")))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("sessions");

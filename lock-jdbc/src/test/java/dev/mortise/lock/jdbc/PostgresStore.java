@@ -6,6 +6,7 @@ import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.LockBackend;
@@ -100,7 +101,7 @@ final class PostgresStore extends ServerStore {
                 new PostgresAdvisoryDialect(
                         source(context.callTimeout(), wrapping), schema, TABLE, context.callTimeout()),
                 context,
-                sessions));
+                new ProviderOptions.AdvisoryLimits(sessions, ProviderOptions.ROW_SESSIONS)));
     }
 
     /** Returns a source of wrapped connections that the backend owns. */

@@ -3,7 +3,7 @@ package dev.mortise.lock.jdbc.internal.advisory;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
-import dev.mortise.lock.jdbc.internal.sql.ProviderOptions;
+import dev.mortise.lock.jdbc.internal.sql.ProviderOptions.AdvisoryLimits;
 import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -43,12 +43,12 @@ public final class AdvisoryBackend implements LockBackend, ServerVersions {
     private final AdvisoryRenewalBatch renewal;
     private final AdvisoryRelease release;
 
-    private AdvisoryBackend(AdvisoryDialect dialect, BackendContext context, int limit) {
+    private AdvisoryBackend(AdvisoryDialect dialect, BackendContext context, AdvisoryLimits limits) {
         this.dialect = dialect;
         this.context = context;
         sessions = new AdvisorySessions(dialect, context, this::onSweep);
-        rows = new TableBackend(dialect, context, sessions, ProviderOptions.ROW_SESSIONS);
-        claims = new Claims(sessions, limit);
+        rows = new TableBackend(dialect, context, sessions, limits.rows());
+        claims = new Claims(sessions, limits.keys());
         renewal = new AdvisoryRenewalBatch(dialect, context, sessions, claims, rows);
         release = new AdvisoryRelease(dialect, sessions, claims, rows);
     }
@@ -58,8 +58,8 @@ public final class AdvisoryBackend implements LockBackend, ServerVersions {
     }
 
     /** Connects at once, so that a misconfigured database fails here. */
-    public static AdvisoryBackend open(AdvisoryDialect dialect, BackendContext context, int limit) {
-        AdvisoryBackend backend = new AdvisoryBackend(dialect, context, limit);
+    public static AdvisoryBackend open(AdvisoryDialect dialect, BackendContext context, AdvisoryLimits limits) {
+        AdvisoryBackend backend = new AdvisoryBackend(dialect, context, limits);
         backend.rows.connect();
         return backend;
     }

@@ -29,6 +29,7 @@ public final class DriverOptions {
                             "strategy",
                             "schema",
                             "sessions",
+                            "connections",
                             "table",
                             "create-table",
                             "user",

@@ -29,6 +29,7 @@ public final class PooledSessions implements SessionSource {
     private final SessionFactory factory;
     private final Function<Connection, Session> toSession;
     private final Duration callTimeout;
+    private final int size;
     private final Connector borrower = Connector.forPool(
             "the server did not answer", "check that the server runs, and that no firewall blocks the connection");
 
@@ -45,10 +46,12 @@ public final class PooledSessions implements SessionSource {
     private volatile @Nullable HikariDataSource pool;
     private volatile boolean closed;
 
-    public PooledSessions(SessionFactory factory, Function<Connection, Session> toSession, Duration callTimeout) {
+    public PooledSessions(
+            SessionFactory factory, Function<Connection, Session> toSession, Duration callTimeout, int size) {
         this.factory = factory;
         this.toSession = toSession;
         this.callTimeout = callTimeout;
+        this.size = size;
         timer.setRemoveOnCancelPolicy(true);
     }
 
@@ -89,13 +92,13 @@ public final class PooledSessions implements SessionSource {
         config.setPoolName("mortise-jdbc-pool");
         config.setThreadFactory(Threads.factory("mortise-jdbc-pool"));
         config.setScheduledExecutor(timer);
-        config.setMaximumPoolSize(factory.sessions());
+        config.setMaximumPoolSize(size);
         config.setMinimumIdle(0);
         config.setIdleTimeout(LONGEST_IDLE.toMillis());
         config.setInitializationFailTimeout(-1);
         config.setConnectionTimeout(Math.max(callTimeout.toMillis(), TimeUnit.SECONDS.toMillis(3)) + SHORTEST_MILLIS);
         // One call must have time to validate every connection, even if all are dead.
-        config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (factory.sessions() + 2)));
+        config.setValidationTimeout(Math.max(SHORTEST_MILLIS, millis / (size + 2)));
         return config;
     }
 

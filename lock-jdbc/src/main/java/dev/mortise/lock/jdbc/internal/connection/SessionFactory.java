@@ -5,11 +5,11 @@ import java.time.Duration;
 
 /** Opens and checks the sessions of one database. */
 public interface SessionFactory {
-    /** How many sessions may be open at once. */
+    /** How many sessions may be open at once by default. */
     int sessions();
 
     /** Returns the source of sessions for strategy {@code table}. */
-    SessionSource sessionSource(Duration callTimeout);
+    SessionSource sessionSource(Duration callTimeout, int sessions);
 
     /** How long the driver may need to find a server, if that is more than a call timeout. */
     default Duration connectTime() {

@@ -6,6 +6,8 @@ import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.connection.Drivers;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.jdbc.internal.connection.ServerSession;
+import dev.mortise.lock.jdbc.internal.sql.BatchDialect;
+import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
 import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
@@ -23,7 +25,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** The server and table checks that MariaDB and MySQL share. */
-public abstract class InnoDbDialect extends ServerDialect {
+public abstract class InnoDbDialect extends ServerDialect implements BatchDialect {
 
     /** The guarantees if the server flushes each commit to disk. */
     public static final Guarantees GUARANTEES = RowGuarantees.of(
@@ -77,6 +79,11 @@ public abstract class InnoDbDialect extends ServerDialect {
 
     final MariaDbStatements mariaDbStatements() {
         return Objects.requireNonNull(statements, "not open");
+    }
+
+    @Override
+    public final BatchStatements batches() {
+        return mariaDbStatements().batches;
     }
 
     @Override

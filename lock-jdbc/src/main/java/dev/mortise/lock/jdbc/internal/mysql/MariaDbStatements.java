@@ -14,6 +14,7 @@ import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Grant;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /**
  * The statements of {@link MariaDbDialect} for one table. {@link MySqlStatements} shares those without RETURNING.
@@ -43,6 +44,14 @@ public final class MariaDbStatements implements LockStatements {
 
     static final String COLUMNS = " (name, format, strategy, token, owner, lease_ms, until_ms)";
 
+    /**
+     * The table {@code a} of the claims in a JSON parameter: name, owner and a number. The conversion is needed because
+     * with NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
+     */
+    static final String REQUESTED =
+            "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
+                    + " t bigint PATH '$[2]')) a";
+
     static String until(String lease) {
         return NOW + " + " + lease + " + 1";
     }
@@ -62,6 +71,14 @@ public final class MariaDbStatements implements LockStatements {
     }
 
     final String table;
+
+    /** The prefix of the columns of the row that an upsert changes. */
+    private final String target;
+
+    /** The clause that locks the rows {@code l} of a join, and omits those that are locked. */
+    final String skipLocked;
+
+    final InnoDbBatches batches;
 
     /** The condition that row {@code l} has a known format and strategy. */
     final String knownRow;
@@ -90,25 +107,12 @@ public final class MariaDbStatements implements LockStatements {
 
     public MariaDbStatements(String database, String tableName, String strategy, boolean mysql) {
         // MySQL cannot lock the JSON table, and MariaDB has no OF.
-        String skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
+        skipLocked = mysql ? " FOR UPDATE OF l SKIP LOCKED" : " FOR UPDATE SKIP LOCKED";
         table = quoted(database) + "." + (tableName.equals(LockTable.DEFAULT_NAME) ? tableName : quoted(tableName));
         knownRow = StoredLayout.isLockRow("l.");
         String insert = "INSERT INTO " + table + COLUMNS;
-        String t = quoted(tableName) + ".";
-
-        // The first assignment tests the locked row and records the result in the token's sign. Later assignments,
-        // which run from left to right, read that sign, because each would read the clock anew.
-        String judge = " ON DUPLICATE KEY UPDATE"
-                + " token = IF(" + StoredLayout.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
-                + "owner = VALUES(owner) OR " + t + "until_ms <= " + NOW + "),"
-                + " IF(" + t + "owner = VALUES(owner) AND " + t + "until_ms > " + NOW + ", " + t + "token,"
-                + " GREATEST(" + t + "token + 1, " + MICROS + ")), -" + t + "token),"
-                + " strategy = IF(" + t + "token > 0, VALUES(strategy), " + t + "strategy),"
-                + " owner = IF(" + t + "token > 0, VALUES(owner), " + t + "owner),"
-                + " lease_ms = IF(" + t + "token > 0, VALUES(lease_ms), " + t + "lease_ms),"
-                + " until_ms = IF(" + t + "token > 0, " + until("VALUES(lease_ms)") + ", " + t + "until_ms),"
-                + " token = ABS(" + t + "token)"
-                + " RETURNING IF(owner = " + ascii("?") + ", token, NULL)";
+        target = quoted(tableName) + ".";
+        String judge = grantIfFree() + " RETURNING IF(owner = " + ascii("?") + ", token, NULL)";
         String values = ascii("?") + ", " + FORMAT + ", '" + strategy + "', " + MICROS + ", " + ascii("?") + ", ?, "
                 + until("?");
         acquireAtOnce = insert + " VALUES (" + values + ")" + judge;
@@ -120,23 +124,19 @@ public final class MariaDbStatements implements LockStatements {
         take = insert + " SELECT " + values + " FROM DUAL WHERE IS_USED_LOCK(?) = CONNECTION_ID()" + judge;
         String lookUp = onPrimary("SELECT format, strategy, owner, token, lease_ms, until_ms - " + NOW
                 + " AS rest FROM " + table + " WHERE name = " + ascii("?"));
-        // With NO_BACKSLASH_ESCAPES, Connector/J sends text that has quotes as a binary string.
-        String requested =
-                "JSON_TABLE(CONVERT(? USING utf8mb4), '$[*]' COLUMNS (n varchar(1536) PATH '$[0]', o varchar(128) PATH '$[1]',"
-                        + " t bigint PATH '$[2]')) a";
         String match =
                 "l.name = " + ascii("a.n") + " AND l.owner = " + ascii("a.o") + " AND l.token = a.t AND " + knownRow;
         // Without FORCE INDEX, a small table would be scanned and each row briefly locked, so concurrent renewals would
         // skip it.
         String row = table + " l FORCE INDEX (PRIMARY)";
         String same = " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, ";
-        ownRows = requested + " STRAIGHT_JOIN " + row + " ON " + match;
+        ownRows = REQUESTED + " STRAIGHT_JOIN " + row + " ON " + match;
         renewing = insert + same + until("l.lease_ms") + " FROM " + ownRows + " WHERE l.until_ms > " + NOW + skipLocked;
         renew = renewing
                 + " ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING name, owner, token, lease_ms";
         // A claim has ended if no row has its owner and token, or if its row has expired and is not locked by a renewal
         // in progress.
-        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + requested + " LEFT JOIN " + row + " ON " + match
+        ended = onPrimary("SELECT a.n, a.o, a.t, NULL AS ms FROM " + REQUESTED + " LEFT JOIN " + row + " ON " + match
                 + " WHERE l.name IS NULL UNION ALL (SELECT a.n, a.o, a.t, NULL FROM " + ownRows
                 + " WHERE l.until_ms <= " + NOW + skipLocked + ")");
         String mine = " FROM " + table + " l WHERE l.name = " + ascii("?") + " AND l.owner = " + ascii("?") + " AND "
@@ -164,6 +164,30 @@ public final class MariaDbStatements implements LockStatements {
                 Pruning.of(table, NOW, ascii("?")),
                 new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
                 new Listing(onPrimary(Listing.of(table, NOW, ascii("?")).query())));
+        batches = new InnoDbBatches(this, strategy, mysql);
+    }
+
+    String grantIfFree() {
+        return grantIfFree("VALUES(strategy)", "VALUES(owner)", "VALUES(lease_ms)");
+    }
+
+    /**
+     * Returns the clause that grants an existing row. The first assignment tests the locked row and records the result in
+     * the token's sign. Later assignments, which run from left to right, read that sign, because each would read the clock
+     * anew.
+     */
+    String grantIfFree(String strategy, String owner, String lease) {
+        String t = target;
+        return " ON DUPLICATE KEY UPDATE"
+                + " token = IF(" + StoredLayout.isLockRow(t) + " AND (" + t + "owner IS NULL OR " + t
+                + "owner = " + owner + " OR " + t + "until_ms <= " + NOW + "),"
+                + " IF(" + t + "owner = " + owner + " AND " + t + "until_ms > " + NOW + ", " + t + "token,"
+                + " GREATEST(" + t + "token + 1, " + MICROS + ")), -" + t + "token),"
+                + " strategy = IF(" + t + "token > 0, " + strategy + ", " + t + "strategy),"
+                + " owner = IF(" + t + "token > 0, " + owner + ", " + t + "owner),"
+                + " lease_ms = IF(" + t + "token > 0, " + lease + ", " + t + "lease_ms),"
+                + " until_ms = IF(" + t + "token > 0, " + until(lease) + ", " + t + "until_ms),"
+                + " token = ABS(" + t + "token)";
     }
 
     @Override
@@ -207,20 +231,18 @@ public final class MariaDbStatements implements LockStatements {
 
     /** Returns the grants as JSON arrays of name, owner and token, all in printable ASCII. */
     static String json(List<Grant> grants) {
-        StringBuilder json = new StringBuilder("[");
-        for (Grant grant : grants) {
-            json.append(json.length() > 1 ? ",[" : "[");
-            quote(json, StoredLayout.encode(grant.name()));
-            quote(json.append(','), grant.owner());
-            json.append(',').append(grant.token()).append(']');
-        }
-        return json.append(']').toString();
+        return grants.stream()
+                .map(grant -> json(StoredLayout.encode(grant.name()), grant.owner(), grant.token()))
+                .collect(Collectors.joining(",", "[", "]"));
     }
 
-    private static void quote(StringBuilder json, String value) {
-        json.append('"')
-                .append(value.replace("\\", "\\\\").replace("\"", "\\\""))
-                .append('"');
+    /** Returns one row of {@link #REQUESTED}. */
+    static String json(String name, String owner, long number) {
+        return "[" + jsonString(name) + "," + jsonString(owner) + "," + number + "]";
+    }
+
+    private static String jsonString(String value) {
+        return '"' + value.replace("\\", "\\\\").replace("\"", "\\\"") + '"';
     }
 
     @Override

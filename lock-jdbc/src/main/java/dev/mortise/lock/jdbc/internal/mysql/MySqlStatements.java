@@ -143,11 +143,15 @@ final class MySqlStatements implements LockStatements {
         return new Query(renew, List.of(MariaDbStatements.json(grants)));
     }
 
+    static long clock(PreparedConnection db) throws SQLException {
+        return db.query(CLOCK, row -> row.getLong(1)).get(0);
+    }
+
     /** The update cannot return its rows, so this then reads those whose lease began after it was sent. */
     @Override
     public <T> List<T> renew(PreparedConnection db, List<Grant> grants, PreparedConnection.Reader<T> reader)
             throws SQLException {
-        long before = db.query(CLOCK, row -> row.getLong(1)).get(0);
+        long before = clock(db);
         Query write = renew(grants);
         db.update(write.sql(), write.parameters().toArray());
         return db.query(renewed, reader, write.parameters().get(0), before);

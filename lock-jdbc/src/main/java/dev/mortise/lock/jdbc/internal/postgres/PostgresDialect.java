@@ -8,6 +8,8 @@ import dev.mortise.lock.jdbc.internal.connection.Drivers;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.jdbc.internal.connection.ServerSession;
 import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import dev.mortise.lock.jdbc.internal.sql.BatchDialect;
+import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
 import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
@@ -24,7 +26,7 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /** The dialect for PostgreSQL, which uses the server's clock. */
-public class PostgresDialect extends ServerDialect {
+public class PostgresDialect extends ServerDialect implements BatchDialect {
     public static final String DDL = "postgresql.sql";
 
     /** The guarantees if the server flushes each commit to disk. */
@@ -100,6 +102,11 @@ public class PostgresDialect extends ServerDialect {
     @Override
     public ServerSession session(Connection connection) {
         return new PostgresSession(connection, source, errors(), isolate);
+    }
+
+    @Override
+    public final BatchStatements batches() {
+        return statements().batches;
     }
 
     @Override

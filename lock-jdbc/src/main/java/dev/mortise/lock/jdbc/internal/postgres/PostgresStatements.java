@@ -18,7 +18,7 @@ public final class PostgresStatements implements LockStatements {
      * The clock in milliseconds, rounded down. The function now() would give the transaction's start, before any wait
      * for a row.
      */
-    private static final String NOW = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+    static final String NOW = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
 
     private static final String MICROS = "floor(extract(epoch FROM clock_timestamp()) * 1000000)::bigint";
 
@@ -44,6 +44,8 @@ public final class PostgresStatements implements LockStatements {
     private final String knownRow;
     private final StatementTexts texts;
     private final String renew;
+
+    final PostgresBatches batches;
 
     PostgresStatements(String table, String strategy) {
         this.table = table;
@@ -102,15 +104,20 @@ public final class PostgresStatements implements LockStatements {
                 Pruning.of(table, NOW, "?"),
                 Marks.of(table, "?", DURABLE + " IS NOT NULL"),
                 Listing.of(table, NOW, "?"));
+        batches = new PostgresBatches(this, table);
     }
 
     /** Returns a variant of {@link StatementTexts#acquire} that touches the row only if the condition holds. */
     String acquireIf(String condition) {
+        return upsert("?::text AS name, ?::text AS owner, ?::bigint AS lease, " + WAITS + " AS waits", "", condition);
+    }
+
+    /** Acquires each claim {@code q} that the columns and the FROM clause select, if the condition holds for it. */
+    String upsert(String columns, String from, String condition) {
         return "INSERT INTO " + table + " AS l (name, format, strategy, token, owner, lease_ms, until_ms)"
                 + " SELECT q.name, " + FORMAT + ", '" + strategy + "', " + MICROS + ", q.owner, q.lease, "
                 + until("q.lease")
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, ?::bigint AS lease, " + WAITS + " AS waits, "
-                + DURABLE + " AS durable) q"
+                + " FROM (SELECT " + columns + ", " + DURABLE + " AS durable" + from + ") q"
                 + " WHERE " + condition
                 + " ON CONFLICT (name) DO UPDATE SET"
                 + " token = CASE WHEN l.owner = excluded.owner AND l.until_ms > " + NOW + " THEN l.token"

@@ -15,11 +15,14 @@ public final class Failures {
 
     /** Returns the exception for a failed statement or connection attempt. */
     public static LockStoreException of(Dialect dialect, String operation, SQLException error, boolean effect) {
+        return of(dialect, error, effect).toException(dialect.store(), operation);
+    }
+
+    public static StoreFailure of(Dialect dialect, SQLException error, boolean effect) {
         SqlErrors errors = dialect.errors();
-        StoreFailure failure = isTransient(errors, error)
+        return isTransient(errors, error)
                 ? StoreFailure.unavailable(errors.describe(error), errors.advice(error), effect, error)
                 : new StoreFailure(errors.describe(error), errors.advice(error), effect, error);
-        return failure.toException(dialect.store(), operation);
     }
 
     private static boolean isTransient(SqlErrors errors, SQLException error) {

@@ -38,10 +38,14 @@ public final class Row {
                 String.valueOf(owner), token, Duration.ofMillis(Math.max(0, remaining)), Duration.ofMillis(lease));
     }
 
+    public boolean hasKnownFormat() {
+        return format == StoredLayout.FORMAT
+                && (StoredLayout.TABLE.equals(strategy) || StoredLayout.ADVISORY.equals(strategy));
+    }
+
     /** Refuses a row of an unknown format or strategy. */
     void requireKnownFormat(String store, String operation) {
-        if (format != StoredLayout.FORMAT
-                || !(StoredLayout.TABLE.equals(strategy) || StoredLayout.ADVISORY.equals(strategy))) {
+        if (!hasKnownFormat()) {
             throw new LockStoreException(
                     store,
                     operation + ": its row has format " + format + " and strategy " + strategy

@@ -49,13 +49,13 @@ public abstract class ServerDialect implements Dialect {
 
     @Override
     public final int sessions() {
-        return 8;
+        return ProviderOptions.TABLE_SESSIONS;
     }
 
     @Override
-    public final SessionSource sessionSource(Duration callTimeout) {
+    public final SessionSource sessionSource(Duration callTimeout, int sessions) {
         return source.ownsConnections()
-                ? new PooledSessions(this, this::session, callTimeout)
+                ? new PooledSessions(this, this::session, callTimeout, sessions)
                 : new BorrowedSessions(this);
     }
 

@@ -4,14 +4,16 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Turnstile;
 import dev.mortise.lock.jdbc.internal.connection.Connector;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.SessionSource;
 import dev.mortise.lock.spi.BackendContext;
 import java.sql.SQLException;
 import java.time.Duration;
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -22,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  *
  * <p>A call has a connection for one statement, never while it waits to retry. Where statements can block on a row,
- * renewals and releases have reserved connections. All waits end at the deadline or at {@link #close}.
+ * renewals, releases and batches have reserved connections, called lanes. All waits end at the deadline or at {@link #close}.
  */
 public final class TableConnections {
     /**
@@ -47,24 +49,45 @@ public final class TableConnections {
      */
     public static final long LONGEST_WAIT = 250;
 
-    private final Lane acquires;
-    private final Lane renewals;
-    private final Lane others;
+    // The lanes.
+    private final Turnstile acquires;
+    private final Turnstile batches;
+    private final Turnstile renewals;
+    private final Turnstile others;
+
+    /** The lanes' permits, with their numbers. */
+    private final Map<Semaphore, Integer> shares = new LinkedHashMap<>();
+
+    private final int batchesAtOnce;
 
     private volatile boolean closed;
     private final Dialect dialect;
     private final BackendContext context;
     private final SessionSource source;
 
-    /** Uses at most {@code sessions} sessions at once, which must be one, or at least three. */
+    /** Uses at most {@code sessions} sessions at once. With fewer than four, the lanes take turns on all of them. */
     public TableConnections(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
         this.dialect = dialect;
         this.context = context;
         this.source = source;
-        int reserved = Math.max(1, sessions / 4);
-        acquires = new Lane(Math.max(1, sessions - 2 * reserved));
-        renewals = sessions == 1 ? acquires : new Lane(reserved);
-        others = sessions == 1 ? acquires : new Lane(reserved);
+        int reserved = sessions / 4;
+        batchesAtOnce = Math.max(1, reserved);
+        boolean combines = dialect instanceof BatchDialect;
+        Semaphore rest = share(sessions - (combines ? 3 : 2) * reserved);
+        acquires = new Turnstile(rest);
+        batches = new Turnstile(reserved > 0 && combines ? share(reserved) : rest);
+        renewals = new Turnstile(reserved > 0 ? share(reserved) : rest);
+        others = new Turnstile(reserved > 0 ? share(reserved) : rest);
+    }
+
+    private Semaphore share(int sessions) {
+        Semaphore permits = new Semaphore(sessions, true);
+        shares.put(permits, sessions);
+        return permits;
+    }
+
+    public int batchesAtOnce() {
+        return batchesAtOnce;
     }
 
     /** Connects, so that a misconfigured database fails here. Allows time for a driver that tries several hosts. */
@@ -87,6 +110,15 @@ public final class TableConnections {
         return new Call(acquires, Deadline.after(patience).plus(Nanos.of(context.callTimeout())));
     }
 
+    public Call forAcquireBatch(Deadline deadline) {
+        return new Call(batches, deadline);
+    }
+
+    /** Avoids the lane of releases while single calls fill it, because those may be waiting for a locked row. */
+    public Call forReleaseBatch(Deadline deadline) {
+        return new Call(others.isOpen() ? others : batches, deadline);
+    }
+
     public <T> T forRenewal(Steps<T> steps) {
         return uninterrupted(renewals, context.callTimeout(), steps);
     }
@@ -99,12 +131,12 @@ public final class TableConnections {
         return uninterrupted(call -> send(operation, effect, call, work));
     }
 
-    /** Runs the work as the last part of a call that has the time {@code left}. */
-    public <T> T uninterrupted(Duration left, String operation, Effect effect, Work<T> work) {
-        return uninterrupted(others, left, call -> send(operation, effect, call, work));
+    /** Runs the steps as the last part of a call that has the time {@code left}. */
+    public <T> T uninterrupted(Duration left, Steps<T> steps) {
+        return uninterrupted(others, left, steps);
     }
 
-    private <T> T uninterrupted(Lane lane, Duration limit, Steps<T> steps) {
+    private <T> T uninterrupted(Turnstile lane, Duration limit, Steps<T> steps) {
         try (Deadline deadline = Deadline.uninterruptible(limit)) {
             return steps.run(new Call(lane, deadline));
         } catch (InterruptedException e) {
@@ -130,7 +162,7 @@ public final class TableConnections {
         long sleep = FIRST_SLEEP;
         Backoff opening = new Backoff(FIRST_OPENING_SLEEP, LONGEST_OPENING_SLEEP);
         for (boolean first = true; ; first = false) {
-            if (!call.deadline.await(call.lane.permits::tryAcquire, () -> closed)) {
+            if (!call.lane.enter(call.deadline, () -> closed)) {
                 throw closed
                         ? Failures.closed(dialect.store(), operation)
                         : Failures.timeout(
@@ -149,7 +181,7 @@ public final class TableConnections {
             } catch (Busy e) {
                 busy = e;
             } finally {
-                call.lane.permits.release();
+                call.lane.leave();
             }
             long delay = busy.opening ? opening.next() : sleep;
             // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
@@ -231,33 +263,21 @@ public final class TableConnections {
         closed = true;
         source.close();
         try (Deadline deadline = Deadline.uninterruptible(context.callTimeout())) {
-            for (Lane lane : new LinkedHashSet<>(List.of(acquires, renewals, others))) {
+            shares.forEach((permits, number) -> {
                 // A call that outlasts this wait closes its own connection.
-                if (deadline.awaitUninterruptibly(
-                        (timeout, unit) -> lane.permits.tryAcquire(lane.width, timeout, unit))) {
-                    lane.permits.release(lane.width);
+                if (deadline.awaitUninterruptibly((timeout, unit) -> permits.tryAcquire(number, timeout, unit))) {
+                    permits.release(number);
                 }
-            }
+            });
         }
         source.closeRemaining();
     }
 
     /** One SPI call, which may send several statements. */
-    public record Call(Lane lane, Deadline deadline) {}
+    public record Call(Turnstile lane, Deadline deadline) {}
 
     public interface Steps<T> {
         T run(Call call) throws InterruptedException;
-    }
-
-    /** A share of the sessions, reserved for one kind of call. Its semaphore is fair, so that no call starves. */
-    static final class Lane {
-        private final int width;
-        private final Semaphore permits;
-
-        Lane(int width) {
-            this.width = width;
-            permits = new Semaphore(width, true);
-        }
     }
 
     public enum Effect {

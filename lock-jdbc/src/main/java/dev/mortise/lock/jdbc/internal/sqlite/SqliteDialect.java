@@ -132,7 +132,7 @@ public final class SqliteDialect implements Dialect {
     }
 
     @Override
-    public SessionSource sessionSource(Duration callTimeout) {
+    public SessionSource sessionSource(Duration callTimeout, int sessions) {
         return new SingleSession(this);
     }
 

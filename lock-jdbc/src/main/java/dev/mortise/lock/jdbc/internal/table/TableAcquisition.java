@@ -20,7 +20,7 @@ import java.util.Set;
 /** Acquire and adopt for strategy {@code table}: one conditional statement each. Thread-safe. */
 final class TableAcquisition {
     /** The first retry delay suggested to the engine: about one commit. */
-    private static final Duration PAUSE = Duration.ofMillis(5);
+    static final Duration PAUSE = Duration.ofMillis(5);
 
     /** How many names seen held are remembered. Forgetting one costs a statement that writes nothing. */
     private static final int REMEMBERED = 1024;
@@ -35,10 +35,12 @@ final class TableAcquisition {
 
     private final Dialect dialect;
     private final TableConnections connections;
+    private final Batches batches;
 
-    TableAcquisition(Dialect dialect, TableConnections connections) {
+    TableAcquisition(Dialect dialect, TableConnections connections, Batches batches) {
         this.dialect = dialect;
         this.connections = connections;
+        this.batches = batches;
     }
 
     /**
@@ -49,12 +51,16 @@ final class TableAcquisition {
      */
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
-        String name = StoredLayout.encode(claim.name());
-        String operation = "acquire " + name;
         Call call = connections.forAcquire(patience);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+        return batches.acquire(claim, lease, call.deadline(), () -> acquireAlone(claim, lease, call));
+    }
+
+    private Attempt acquireAlone(Claim claim, long lease, Call call) throws InterruptedException {
+        String name = StoredLayout.encode(claim.name());
+        String operation = "acquire " + name;
         if (recentlyHeld.contains(name)) {
             Row row = connections.lookUp(operation, name, call);
             // If the row is ours, the grant's response was lost: repeat the request.

@@ -36,6 +36,7 @@ public final class TableBackend implements LockBackend, ServerVersions {
 
     private final Dialect dialect;
     private final TableConnections connections;
+    private final Batches batches;
     private final TableAcquisition acquisition;
     private final TableRenewalBatch renewal;
     private final Duration callTimeout;
@@ -44,13 +45,18 @@ public final class TableBackend implements LockBackend, ServerVersions {
         this.dialect = dialect;
         callTimeout = context.callTimeout();
         connections = new TableConnections(dialect, context, source, sessions);
-        acquisition = new TableAcquisition(dialect, connections);
+        batches = new Batches(dialect, connections, callTimeout);
+        acquisition = new TableAcquisition(dialect, connections, batches);
         renewal = new TableRenewalBatch(dialect, connections);
     }
 
     /** Connects at once, so that a misconfigured database fails here. */
     public static TableBackend open(Dialect dialect, BackendContext context) {
-        return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout()), dialect.sessions())
+        return open(dialect, context, dialect.sessions());
+    }
+
+    public static TableBackend open(Dialect dialect, BackendContext context, int sessions) {
+        return new TableBackend(dialect, context, dialect.sessionSource(context.callTimeout(), sessions), sessions)
                 .connect();
     }
 
@@ -134,9 +140,14 @@ public final class TableBackend implements LockBackend, ServerVersions {
         String name = StoredLayout.encode(claim.name());
         boolean live = connections.uninterrupted(
                 limit,
-                "release " + name,
-                Effect.WRITE,
-                (db, since) -> dialect.statements().release(db, name, claim.owner()));
+                call -> batches.release(
+                        claim,
+                        call.deadline(),
+                        () -> connections.send(
+                                "release " + name,
+                                Effect.WRITE,
+                                call,
+                                (db, since) -> dialect.statements().release(db, name, claim.owner()))));
         if (live) {
             acquisition.onReleased(name);
         }
@@ -166,5 +177,6 @@ public final class TableBackend implements LockBackend, ServerVersions {
     @Override
     public void close() {
         connections.close();
+        batches.close();
     }
 }

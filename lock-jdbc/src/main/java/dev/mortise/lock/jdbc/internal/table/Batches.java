@@ -1,0 +1,178 @@
+package dev.mortise.lock.jdbc.internal.table;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Combiner;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.jdbc.internal.sql.BatchDialect;
+import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
+import dev.mortise.lock.jdbc.internal.sql.BatchStatements.Entry;
+import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.Failures;
+import dev.mortise.lock.jdbc.internal.sql.Row;
+import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.Call;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.Work;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/**
+ * Combines concurrent acquires, and concurrent releases, into one statement each. A batch decides only the ordinary
+ * cases. A call runs alone if its row is locked or unusual, if its name occurs twice, or if the database rejects the
+ * statement, so that it cannot delay or fail the others. Thread-safe.
+ */
+final class Batches {
+    private static final String THREADS = "mortise-jdbc-batch";
+
+    private record Request(Claim claim, Entry entry) {}
+
+    private final Dialect dialect;
+    private final TableConnections connections;
+    private final Combiner<Request, Attempt> acquires;
+    private final Combiner<Request, Boolean> releases;
+
+    Batches(Dialect dialect, TableConnections connections, Duration callTimeout) {
+        this.dialect = dialect;
+        this.connections = connections;
+        acquires = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::acquireAll);
+        releases = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
+    }
+
+    Attempt acquire(Claim claim, long lease, Deadline deadline, Combiner.Alone<Attempt> alone)
+            throws InterruptedException {
+        return call(acquires, "acquire ", claim, lease, deadline, alone);
+    }
+
+    boolean release(Claim claim, Deadline deadline, Combiner.Alone<Boolean> alone) throws InterruptedException {
+        return call(releases, "release ", claim, 0, deadline, alone);
+    }
+
+    private <R> R call(
+            Combiner<Request, R> combiner,
+            String verb,
+            Claim claim,
+            long lease,
+            Deadline deadline,
+            Combiner.Alone<R> alone)
+            throws InterruptedException {
+        Entry entry = new Entry(StoredLayout.encode(claim.name()), claim.owner(), lease);
+        int bytes = entry.name().length() + entry.owner().length() + 16;
+        try {
+            return dialect instanceof BatchDialect
+                    ? combiner.call(new Request(claim, entry), bytes, deadline, alone)
+                    : alone.run();
+        } catch (StoreFailure e) {
+            throw e.toException(dialect.store(), verb + entry.name());
+        }
+    }
+
+    private List<Optional<Attempt>> acquireAll(List<Request> requests, Deadline deadline)
+            throws StoreFailure, InterruptedException {
+        Map<String, Request> open = firstOfEachName(requests);
+        Map<Request, Attempt> results = new IdentityHashMap<>();
+        Call call = connections.forAcquireBatch(deadline);
+        record Granted(List<Map.Entry<String, Long>> tokens, long since) {}
+        send(Effect.WRITE, call, (db, since) -> new Granted(statements().acquire(db, entries(open)), since))
+                .ifPresent(granted -> {
+                    for (Map.Entry<String, Long> token : granted.tokens()) {
+                        Request request = Objects.requireNonNull(open.remove(token.getKey()));
+                        Duration lease = Duration.ofMillis(request.entry().lease());
+                        results.put(
+                                request,
+                                Attempt.granted(request.claim().granted(lease, token.getValue(), granted.since())));
+                    }
+                });
+        for (Map.Entry<String, Row> found : lookUp(open, call)) {
+            Request request = Objects.requireNonNull(open.get(found.getKey()));
+            Row row = found.getValue();
+            if (row.hasKnownFormat()
+                    && row.live()
+                    && row.remaining <= row.lease + 1
+                    && !request.entry().owner().equals(row.owner)) {
+                results.put(request, Attempt.held(TableAcquisition.PAUSE, Duration.ofMillis(row.remaining)));
+            }
+        }
+        return requests.stream()
+                .map(each -> Optional.ofNullable(results.get(each)))
+                .toList();
+    }
+
+    /** Returns no rows on a failure, which must not hide the grants of the same batch. */
+    private List<Map.Entry<String, Row>> lookUp(Map<String, Request> refused, Call call) throws InterruptedException {
+        try {
+            return refused.isEmpty()
+                    ? List.of()
+                    : send(Effect.NONE, call, (db, since) -> statements().lookUp(db, entries(refused)))
+                            .orElse(List.of());
+        } catch (StoreFailure e) {
+            return List.of();
+        }
+    }
+
+    private List<Optional<Boolean>> releaseAll(List<Request> requests, Deadline deadline)
+            throws StoreFailure, InterruptedException {
+        Map<String, Request> open = firstOfEachName(requests);
+        Map<Request, Boolean> results = new IdentityHashMap<>();
+        send(
+                        Effect.WRITE,
+                        connections.forReleaseBatch(deadline),
+                        (db, since) -> statements().release(db, entries(open)))
+                .orElse(List.of())
+                .forEach(name -> results.put(Objects.requireNonNull(open.get(name)), true));
+        return requests.stream()
+                .map(each -> Optional.ofNullable(results.get(each)))
+                .toList();
+    }
+
+    /** Sorts by name, so that overlapping batches lock their rows in the same order. */
+    private static Map<String, Request> firstOfEachName(List<Request> requests) {
+        Map<String, Request> byName = new TreeMap<>();
+        requests.forEach(request -> byName.putIfAbsent(request.entry().name(), request));
+        return byName;
+    }
+
+    private static List<Entry> entries(Map<String, Request> requests) {
+        return requests.values().stream().map(Request::entry).toList();
+    }
+
+    /** Tries the work once. Returns empty if the database rejected it, for which a single row may be to blame. */
+    private <T> Optional<T> send(Effect effect, Call call, Work<T> work) throws StoreFailure, InterruptedException {
+        try {
+            return connections.send("a batch of calls", effect, call, (db, since) -> {
+                try {
+                    return Optional.of(work.on(db, since));
+                } catch (SQLException e) {
+                    if (dialect.errors().isBusy(e) && !dialect.errors().isBroken(e)) {
+                        return Optional.empty();
+                    }
+                    throw e;
+                }
+            });
+        } catch (LockStoreException e) {
+            // An error without a state is not the server's, so the statement may have run.
+            if (e.getCause() instanceof SQLException cause && (e.isTransient() || cause.getSQLState() == null)) {
+                throw Failures.of(dialect, cause, e.mayHaveTakenEffect());
+            }
+            return Optional.empty();
+        }
+    }
+
+    private BatchStatements statements() {
+        return ((BatchDialect) dialect).batches();
+    }
+
+    void close() {
+        acquires.close();
+        releases.close();
+    }
+}
