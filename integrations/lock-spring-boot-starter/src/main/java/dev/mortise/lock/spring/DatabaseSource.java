@@ -13,6 +13,7 @@ import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.SQLException;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -60,7 +61,10 @@ final class DatabaseSource implements StoreSource {
                                     .newThread(task)
                                     .start())
                     .join();
-            LockBackend own = JdbcLocks.table(pool, options, context);
+            // The backend must know the pool's size, to reserve connections for renewals and releases.
+            Map<String, String> sized = new HashMap<>(options);
+            sized.put("connections", String.valueOf(store.connections()));
+            LockBackend own = JdbcLocks.table(pool, sized, context);
             shared.close();
             return own;
         } catch (CompletionException | LockStoreException e) {
