@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc;
 
+import static dev.mortise.lock.jdbc.TestStore.acquire;
 import static dev.mortise.lock.jdbc.TestStore.claim;
 import static dev.mortise.lock.jdbc.TestStore.context;
 import static dev.mortise.lock.jdbc.TestStore.granted;
@@ -88,7 +89,7 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
                 + condition);
     }
 
-    /** Acquires that wait for locked rows take no session from renewals, releases and lookups. */
+    /** Acquires that wait for locked rows take no session from renewals, releases, lookups and other acquires. */
     @Test
     void waitingAcquiresBlockNoOtherCall() throws Exception {
         LockBackend client = client(LONG);
@@ -102,13 +103,14 @@ class PostgresBusyTest extends ServerBusySuite<PostgresStore> {
             Claim claim = claim("n" + i);
             waiters.add(threads.submit(() -> client.acquire(claim, Duration.ofDays(1))));
         }
-        await().until(() -> waiting() >= 4);
+        await().until(() -> waiting() >= 2);
         for (int i = 0; i < 5; i++) {
             assertThat(withoutWaiting(() -> client.renew(List.of(grant))).live())
                     .hasSize(1);
             assertThat(withoutWaiting(() -> client.holder("held"))).isPresent();
             assertThat(withoutWaiting(() -> client.release(claim("other")))).isFalse();
         }
+        assertThat(withoutWaiting(() -> acquire(client, claim("free")))).isPresent();
         assertThat(waiters).noneMatch(Future::isDone);
         outsider.rollback();
         for (Future<Attempt> each : waiters) {
