@@ -170,13 +170,13 @@ class ManagedServiceTest {
     void aCallSurvivesAPoolOfDroppedConnections(Route route) throws Exception {
         Endpoint endpoint = closeLater(new Endpoint(first));
         LockBackend backend = connect(route, endpoint, Duration.ofSeconds(3));
-        // Concurrent calls leave several idle connections.
+        // A lone call and two pipelines leave three idle connections.
         first.ask("CLIENT", "PAUSE", "60000", "WRITE");
         List<CompletableFuture<?>> calls = new ArrayList<>();
-        for (int i = 0; i < 4; i++) {
-            calls.add(RedisStore.waiting(backend, "busy-" + i));
+        for (String blocked : List.of("1", "2", "3")) {
+            calls.add(RedisStore.waiting(backend, "busy-" + blocked));
+            await().until(() -> first.info("clients").get("blocked_clients").equals(blocked));
         }
-        await().until(() -> first.info("clients").get("blocked_clients").equals("4"));
         first.ask("CLIENT", "UNPAUSE");
         CompletableFuture.allOf(calls.toArray(CompletableFuture[]::new)).get(20, TimeUnit.SECONDS);
         await().until(() -> ((String) first.ask("CLIENT", "LIST"))
