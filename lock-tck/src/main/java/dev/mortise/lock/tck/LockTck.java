@@ -505,6 +505,11 @@ public abstract class LockTck {
     }
 
     @Test
+    final void rule_7_15_concurrentCallsKeepTheirOutcomes() throws Exception {
+        judge(Rule.R7_15);
+    }
+
+    @Test
     final void rule_8_1_waitOutlastsARestart() throws Exception {
         judge(Rule.R8_1);
     }

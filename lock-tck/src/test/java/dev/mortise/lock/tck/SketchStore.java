@@ -307,6 +307,8 @@ final class SketchStore implements Store, Faults {
         private final Set<String> cachedAsHeld = new HashSet<>();
         private final Set<String> lostReleases = ConcurrentHashMap.newKeySet();
         private final Set<String> lostHeirs = ConcurrentHashMap.newKeySet();
+        private volatile long lastToken;
+        private volatile boolean lastGranted;
         private volatile boolean isClosed;
 
         Client(int number, Duration callTimeout) {
@@ -397,6 +399,9 @@ final class SketchStore implements Store, Faults {
             if (is(Wrong.CHECK_THEN_ACT)) {
                 return checkThenAct(claim, sent);
             }
+            if (is(Wrong.MIXES_UP_OUTCOMES) || is(Wrong.MIXES_UP_TOKENS)) {
+                return acquireCombined(claim, patience, sent);
+            }
             if (is(Wrong.DECIDES_BEFORE_THE_WAIT) && isHeldUpAndExpired(claim)) {
                 call(List.of(claim.name()), () -> true);
                 TimeUnit.MILLISECONDS.sleep(5); // Let the requests that arrived earlier execute first.
@@ -420,6 +425,24 @@ final class SketchStore implements Store, Faults {
                 return Attempt.granted(claim.granted(grant.lease(), grant.token(), clock.now()));
             }
             return attempt;
+        }
+
+        /** Is correct for a lone call, but concurrent calls share the fields that hold the result. */
+        private Attempt acquireCombined(Claim claim, Duration patience, long sent) throws InterruptedException {
+            Attempt own = call(List.of(claim.name()), () -> {
+                Attempt attempt = acquireNow(claim, patience, sent);
+                lastGranted = attempt.grant().isPresent();
+                attempt.grant().ifPresent(grant -> lastToken = grant.token());
+                return attempt;
+            });
+            boolean granted =
+                    is(Wrong.MIXES_UP_OUTCOMES) ? lastGranted : own.grant().isPresent();
+            long token = is(Wrong.MIXES_UP_TOKENS)
+                    ? lastToken
+                    : own.grant().map(Grant::token).orElse(1L);
+            return granted
+                    ? Attempt.granted(claim.granted(claim.lease(), token, sent))
+                    : Attempt.held(Duration.ofMillis(5));
         }
 
         private boolean isHeldUpAndExpired(Claim claim) {

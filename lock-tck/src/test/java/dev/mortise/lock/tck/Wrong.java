@@ -125,6 +125,8 @@ enum Wrong {
     REFUSAL_LENGTHENS(Rule.R7_13, "extends the holder's lease when it refuses another owner"),
     HEIR_BEHIND_WAITERS(Rule.R7_14, "hands over by a release and an acquire"),
 
+    MIXES_UP_OUTCOMES(Rule.R7_15, "gives concurrent acquires the outcome of the last one"),
+    MIXES_UP_TOKENS(Rule.R7_15, "gives concurrent grants the token of the last one"),
     OUTAGE_IS_PERMANENT(Rule.R8_1, "reports a stopped server as a permanent failure"),
     NEVER_REJOINS(Rule.R8_2, "does not put claims back on a restarted member"),
     CONFLICT_IS_HELD(Rule.R8_3, "refuses all acquires that overlap in time"),

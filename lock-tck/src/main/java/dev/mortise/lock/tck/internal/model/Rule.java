@@ -387,6 +387,13 @@ public enum Rule {
             "The lock is never free during a hand-over.",
             Scope.OUTLIVES_CLIENT,
             "Is the owner replaced in one atomic step, without a release?"),
+    R7_15(
+            "Each of a client's concurrent calls for different names MUST get its own outcome and token. A call whose"
+                    + " response was lost MUST NOT report a false grant or refusal, and releasing its claim MUST free"
+                    + " the lock.",
+            "A backend may combine calls in one request, or send them over one connection.",
+            Scope.FAULTS,
+            "Is each result matched to its claim? Does a lost response make every call in the request unknown?"),
 
     R8_1(
             "A wait MUST outlast a restart of the store, and the loss of one member.",

@@ -12,6 +12,7 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.Store;
@@ -34,6 +35,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
@@ -42,13 +44,15 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Tests rules 7.6 to 7.14, except 7.10: lost responses, connections that break during a call, and competing heirs. */
+/** Tests rules 7.6 to 7.15, except 7.10: lost responses, connections that break during a call, and competing heirs. */
 public final class LostResponseRules {
     /**
      * How often a test tries to lose a response. The driver may resend the request, or another response may be lost
      * instead.
      */
     private static final int TRIES = 6;
+
+    private static final int CONCURRENT_CALLS = 24;
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
             Rule.R7_6, LostResponseRules::acquisition,
@@ -58,7 +62,8 @@ public final class LostResponseRules {
             Rule.R7_11, LostResponseRules::mayHaveTakenEffect,
             Rule.R7_12, LostResponseRules::resending,
             Rule.R7_13, LostResponseRules::chain,
-            Rule.R7_14, LostResponseRules::heirs));
+            Rule.R7_14, LostResponseRules::heirs,
+            Rule.R7_15, LostResponseRules::concurrentCalls));
 
     private final Trial trial;
     private final Guarantees guarantees;
@@ -529,6 +534,162 @@ public final class LostResponseRules {
                 }
             }
             TimeUnit.MILLISECONDS.sleep(2);
+        }
+    }
+
+    // Concurrent calls
+
+    /** The first round loses no response, so that the result of every release is certain. */
+    private void concurrentCalls() throws Exception {
+        // Where each name has its own counter, equal tokens would hide a mix-up.
+        for (int i = 0; i < CONCURRENT_CALLS; i += 4) {
+            for (int earlier = 0; earlier < i % 3; earlier++) {
+                two.release(acquire(two, claim("a" + i)).claim());
+            }
+        }
+        concurrentCalls(false);
+        for (int i = 0; i < TRIES && tries < 2; i++) {
+            if (concurrentCalls(true)) {
+                tries++;
+            }
+        }
+    }
+
+    /**
+     * Starts two waves of calls. The second starts while the first awaits its responses, so that a backend that
+     * combines calls loses a response for several of them. Returns whether a response was dropped.
+     */
+    private boolean concurrentCalls(boolean lose) throws Exception {
+        List<ConcurrentCall> calls = new ArrayList<>();
+        for (int i = 0; i < CONCURRENT_CALLS; i++) {
+            calls.add(new ConcurrentCall("a" + i, i % 4 < 2, i % 2 == 1));
+        }
+        CountDownLatch first = new CountDownLatch(1);
+        CountDownLatch second = new CountDownLatch(1);
+        List<FutureTask<ConcurrentCall>> running = new ArrayList<>();
+        for (ConcurrentCall call : calls) {
+            CountDownLatch wave = running.size() < CONCURRENT_CALLS / 2 ? first : second;
+            running.add(start(() -> call.runAfter(wave)));
+        }
+        Faults faults = trial.faults();
+        Duration delay = delays.shortLease().dividedBy(15);
+        faults.delayReplies(delay);
+        first.countDown();
+        TimeUnit.NANOSECONDS.sleep(delay.toNanos() / 2);
+        BooleanSupplier dropped = lose ? faults.loseReply() : () -> false;
+        second.countDown();
+        for (FutureTask<ConcurrentCall> call : running) {
+            Trial.await(call, delays.longest().multipliedBy(3), "one of " + CONCURRENT_CALLS + " concurrent calls");
+        }
+        faults.heal();
+        if (calls.stream().anyMatch(call -> call.failure != null)) {
+            // Lets the requests of failed calls finish, because rule 7.10 allows a late acquire to leave a claim.
+            TimeUnit.NANOSECONDS.sleep(delays.shortLease().toNanos());
+        }
+        for (ConcurrentCall call : calls) {
+            call.check(lose);
+        }
+        for (ConcurrentCall call : calls) {
+            call.undo();
+        }
+        return dropped.getAsBoolean();
+    }
+
+    /** An acquire or a release by client one. Another thread may read the outcome after the call has returned. */
+    private final class ConcurrentCall {
+        private final String name;
+        private final Claim claim;
+        private final boolean acquires;
+
+        /** Whether client two holds the name, so that the call must be refused. */
+        private final boolean taken;
+
+        /** The grant that holds the name before the call: client two's, or the one to release. */
+        private @Nullable Grant holder;
+
+        private @Nullable Grant granted;
+        private boolean released;
+        private @Nullable LockStoreException failure;
+
+        ConcurrentCall(String name, boolean acquires, boolean taken) throws InterruptedException {
+            this.name = name;
+            this.acquires = acquires;
+            this.taken = taken;
+            claim = claim(name);
+            if (taken) {
+                holder = acquire(two, claim(name));
+            } else if (!acquires) {
+                holder = acquire(one, claim);
+            }
+        }
+
+        ConcurrentCall runAfter(CountDownLatch wave) throws InterruptedException {
+            require(wave.await(delays.longest().toNanos(), TimeUnit.NANOSECONDS), "the calls did not start");
+            try {
+                if (acquires) {
+                    granted = one.acquire(claim, Duration.ZERO).grant().orElse(null);
+                } else {
+                    released = one.release(claim);
+                }
+            } catch (LockStoreException e) {
+                failure = e;
+            }
+            return this;
+        }
+
+        void check(boolean lossy) throws Exception {
+            // Losing a response may break a connection, which ends the claims of some backends.
+            boolean kept = !lossy || guarantees.exclusionSurvives().contains(StoreEvent.CONNECTION_LOSS);
+            if (taken) {
+                Grant other = Objects.requireNonNull(holder);
+                expect(!released, "a release returned true for another owner's lock");
+                expect(granted == null || !kept || overdue(other), "an acquire of a held lock was granted");
+                expect(!kept || !isFree(name) || overdue(other), "a call ended another owner's claim");
+            } else if (failure != null) {
+                expect(
+                        !acquires || failure.mayHaveTakenEffect() || isFree(name),
+                        "an acquire took the lock, but threw with mayHaveTakenEffect() false");
+            } else if (acquires) {
+                expect(granted != null, "an acquire of a free lock was refused");
+                checkGrant(Objects.requireNonNull(granted), kept);
+            } else {
+                // A resent release finds that its first attempt has ended the claim.
+                expect(
+                        released || lossy || overdue(Objects.requireNonNull(holder)),
+                        "the release of a live claim returned false");
+                untilGranted(name, soon(), "after a release that ran among other calls");
+            }
+        }
+
+        private void checkGrant(Grant grant, boolean kept) throws Exception {
+            expect(grant.claim().equals(claim), "an acquire returned the grant of another claim");
+            if (kept) {
+                expect(!isFree(name) || overdue(grant), "an acquire was granted, but the lock is free");
+                long stored = response(start(() -> one.acquire(claim, Duration.ZERO)))
+                        .flatMap(Attempt::grant)
+                        .map(Grant::token)
+                        .orElse(grant.token());
+                expect(
+                        stored == grant.token() || overdue(grant),
+                        "an acquire returned token " + grant.token() + ", but its claim has token " + stored);
+            }
+        }
+
+        void undo() throws Exception {
+            releaseUntilAcknowledged(one, claim);
+            if (taken) {
+                releaseUntilAcknowledged(two, Objects.requireNonNull(holder).claim());
+            }
+            untilGranted(name, soon(), "after the claims of concurrent calls were all released");
+        }
+
+        /** A minority of servers may get a release only after a reconnection. */
+        private long soon() {
+            return System.nanoTime() + delays.shortLease().toNanos() * 3;
+        }
+
+        private void expect(boolean condition, String seen) {
+            require(condition, "among " + CONCURRENT_CALLS + " concurrent calls of one client, " + seen);
         }
     }
 
