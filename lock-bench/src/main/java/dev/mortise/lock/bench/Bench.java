@@ -8,6 +8,7 @@ import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
@@ -64,6 +65,7 @@ final class Bench implements AutoCloseable {
     void run(Tier tier) throws InterruptedException {
         runTimed(tier, 1, planned(Workload.ALONE, Workload.DISTINCT, Workload.ONE_NAME, Workload.TURNS));
         runTimed(tier, Scenario.HAND_OFF.size, planned(Workload.HAND_OFF));
+        runBusy(tier, planned(Workload.BUSY));
         runHeld(tier, planned(Workload.HOLD));
         runQueues(tier, planned(Workload.QUEUE));
         runRestart(tier, planned(Workload.RESTART));
@@ -99,10 +101,11 @@ final class Bench implements AutoCloseable {
                 all.forEach((peer, group) -> attempt(peer, scenarios, () -> group.connect(remote, Deployment.NETWORK)));
                 servers = remote;
             }
+            Servers shared = servers;
             runRounds(
                     tier,
                     scenario,
-                    servers,
+                    (group, length) -> measure(group, scenario, shared, length),
                     all.values().stream()
                             .filter(group -> group.peer.takesPart(scenario))
                             .toList());
@@ -110,7 +113,44 @@ final class Bench implements AutoCloseable {
         endAll();
     }
 
-    private void runRounds(Tier tier, Scenario scenario, Servers servers, List<WorkerGroup> taking) {
+    /** The peers share the servers, but each has its own proxies, which count its connections. */
+    private void runBusy(Tier tier, List<Scenario> scenarios) {
+        List<Peer> peers = peers(tier, scenarios);
+        if (peers.isEmpty()) {
+            return;
+        }
+        RemoteServers servers = (RemoteServers) start(tier, Deployment.NETWORK);
+        Map<Peer, RemoteServers> routes = new EnumMap<>(Peer.class);
+        List<WorkerGroup> taking = new ArrayList<>();
+        for (Peer peer : peers) {
+            progress.accept(tier.title + ": warming up " + peer.title);
+            RemoteServers route = servers.withOwnProxies();
+            routes.put(peer, route);
+            attempt(peer, scenarios, () -> {
+                WorkerGroup group = launch(peer, 1, route, Deployment.NETWORK);
+                taking.add(group);
+                warmUp(group, Scenario.BUSY_200, plan.warmUp);
+            });
+        }
+        for (Scenario scenario : scenarios) {
+            Round round = (group, length) -> {
+                RemoteServers route = Objects.requireNonNull(routes.get(group.peer));
+                int unused = route.takePeakConnections();
+                // With many threads, one request can take seconds.
+                Sample sample = measure(group, scenario, route, length.multipliedBy(scenario.size < 1000 ? 4 : 12));
+                sample.values().put(Measure.CONNECTIONS, (double) route.takePeakConnections());
+                return sample;
+            };
+            runRounds(tier, scenario, round, taking);
+        }
+        endAll();
+    }
+
+    private interface Round {
+        Sample measure(WorkerGroup group, Duration length) throws IOException;
+    }
+
+    private void runRounds(Tier tier, Scenario scenario, Round each, List<WorkerGroup> taking) {
         for (WorkerGroup group : taking) {
             attempt(group.peer, List.of(scenario), () -> warmUp(group, scenario, shortWarmUp()));
         }
@@ -122,7 +162,7 @@ final class Bench implements AutoCloseable {
             for (WorkerGroup group : order) {
                 attempt(group.peer, List.of(scenario), () -> {
                     group.ready(scenario, group.peer.name() + suffix);
-                    Sample sample = measure(group, scenario, servers, plan.round);
+                    Sample sample = each.measure(group, plan.round);
                     group.finish();
                     add(group.peer, scenario, sample);
                 });

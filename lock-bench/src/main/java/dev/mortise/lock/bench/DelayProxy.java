@@ -16,6 +16,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * A loopback TCP proxy that adds latency in both directions. Data that is sent back to back arrives back to back, as on
@@ -26,6 +27,8 @@ final class DelayProxy implements AutoCloseable {
     private final int serverPort;
     private final long delayNanos;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
+    private final AtomicInteger open = new AtomicInteger();
+    private final AtomicInteger peak = new AtomicInteger();
 
     /** A single thread keeps the data in order. */
     private final ScheduledExecutorService delivery = Executors.newSingleThreadScheduledExecutor(DelayProxy::daemon);
@@ -43,6 +46,11 @@ final class DelayProxy implements AutoCloseable {
 
     int port() {
         return listener.getLocalPort();
+    }
+
+    /** The most connections that were open at once since the last call. */
+    int takePeakConnections() {
+        return peak.getAndSet(open.get());
     }
 
     private void accept() {
@@ -64,7 +72,12 @@ final class DelayProxy implements AutoCloseable {
             sockets.add(socket);
             socket.setTcpNoDelay(true);
         }
-        daemon(() -> forward(client, server)).start();
+        peak.accumulateAndGet(open.incrementAndGet(), Math::max);
+        daemon(() -> {
+                    forward(client, server);
+                    open.decrementAndGet();
+                })
+                .start();
         daemon(() -> forward(server, client)).start();
     }
 

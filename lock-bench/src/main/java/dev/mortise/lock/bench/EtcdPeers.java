@@ -14,7 +14,9 @@ import io.etcd.jetcd.options.DeleteOption;
 import io.etcd.jetcd.options.PutOption;
 import io.grpc.stub.StreamObserver;
 import java.nio.charset.StandardCharsets;
+import java.util.Queue;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 
 /** The peers on etcd: the minimal requests of a lock, and jetcd's own lock. */
@@ -140,12 +142,14 @@ final class EtcdPeers {
         Client client = connect(target);
         Lease leases = client.getLeaseClient();
         Lock locks = client.getLockClient();
+        Queue<Long> recycled = new ConcurrentLinkedQueue<>();
         return name -> new LockHandle() {
-            private final long lease = grant(leases);
+            private final long lease = keptLease(leases, recycled);
             private ByteSequence key = ByteSequence.EMPTY;
 
-            {
-                renew(leases, lease);
+            @Override
+            public void recycle() {
+                recycled.add(lease);
             }
 
             @Override
@@ -163,5 +167,15 @@ final class EtcdPeers {
                 leases.revoke(lease).get();
             }
         };
+    }
+
+    private static long keptLease(Lease leases, Queue<Long> recycled) throws Exception {
+        Long kept = recycled.poll();
+        if (kept != null) {
+            return kept;
+        }
+        long lease = grant(leases);
+        renew(leases, lease);
+        return lease;
     }
 }

@@ -1,8 +1,13 @@
 package dev.mortise.lock.bench;
 
 import static dev.mortise.lock.bench.Measure.*;
+import static dev.mortise.lock.bench.Measure.CONNECTIONS;
+import static dev.mortise.lock.bench.Measure.FAILED_CALLS;
+import static dev.mortise.lock.bench.Measure.P99;
 import static dev.mortise.lock.bench.Peer.*;
 import static dev.mortise.lock.bench.Scenario.*;
+import static dev.mortise.lock.bench.Scenario.BUSY_200;
+import static dev.mortise.lock.bench.Scenario.BUSY_2000;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -155,13 +160,16 @@ final class Goals {
                 MORTISE_TABLE_MARIADB,
                 SHEDLOCK_MARIADB,
                 SPRING_MARIADB);
-        Peer.all(Peer.Kind.MORTISE).forEach(all::atScale);
+        Peer.all(Peer.Kind.MORTISE).stream()
+                .filter(ours -> ours.takesPart(ALONE))
+                .forEach(all::atScale);
+        Peer.all(Peer.Kind.MORTISE).forEach(all::busyService);
         return all.goals;
     }
 
     /** Adds the targets that all backends share. */
     private void atScale(Peer ours) {
-        String who = ours.title.replace("Mortise ", "").replace(", ", ", " + ours.tier().title + ", ") + " ";
+        String who = who(ours);
         for (Scenario remote : List.of(REMOTE_ALONE, REMOTE_HAND_OFF)) {
             String where = who + "(" + remote.letter + "): ";
             ratio(
@@ -171,14 +179,7 @@ final class Goals {
                             Objects.requireNonNull(ours.floor(remote)),
                             ours)
                     .atLeast(0.9);
-            List<Peer> peers = new ArrayList<>(ours.rivals(remote));
-            peers.add(ours);
-            new Measured(
-                            where + "faster than every peer",
-                            remote,
-                            peers,
-                            results.speedUpsOverClosestRival(remote, P50, ours))
-                    .atLeast(1);
+            lead(where + "faster than every peer", remote, P50, ours).atLeast(1);
         }
         for (Scenario held : List.of(IDLE, MANY_HELD)) {
             String where = who + "(" + held.letter + "): ";
@@ -195,6 +196,37 @@ final class Goals {
             value(who + "(k): no failed wait", RESTART, ours, round -> round.get(FAILED_WAITS))
                     .atMost(0);
         }
+    }
+
+    private void busyService(Peer ours) {
+        String where = who(ours) + "(" + BUSY_200.letter + "): ";
+        if (List.of(Tier.POSTGRES, Tier.MARIADB, Tier.MYSQL).contains(ours.tier())) {
+            lead(where + "at least 3 times the rate of every peer", BUSY_200, RATE, ours)
+                    .atLeast(3);
+            lead(where + "a lower p99 than every peer", BUSY_200, P99, ours).atLeast(1);
+            value(where + "at most 10 connections", BUSY_200, ours, round -> round.get(CONNECTIONS))
+                    .atMost(10);
+        } else {
+            lead(where + "at least the rate of every peer", BUSY_200, RATE, ours)
+                    .atLeast(1);
+        }
+        value(
+                        who(ours) + "(" + BUSY_2000.letter + "): no failed call",
+                        BUSY_2000,
+                        ours,
+                        round -> round.get(FAILED_CALLS))
+                .atMost(0);
+    }
+
+    private static String who(Peer ours) {
+        return ours.title.replace("Mortise ", "").replace(", ", ", " + ours.tier().title + ", ") + " ";
+    }
+
+    /** How many times better than the closest peer. */
+    private Measured lead(String text, Scenario scenario, Measure measure, Peer ours) {
+        List<Peer> peers = new ArrayList<>(ours.rivals(scenario));
+        peers.add(ours);
+        return new Measured(text, scenario, peers, results.speedUpsOverClosestRival(scenario, measure, ours));
     }
 
     private void growth(String text, Scenario small, Scenario large, Measure measure, Peer peer) {

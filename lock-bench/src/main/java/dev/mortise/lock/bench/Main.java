@@ -30,15 +30,19 @@ import picocli.CommandLine.Option;
         sortOptions = false,
         mixinStandardHelpOptions = true)
 final class Main implements Callable<Integer> {
-    private static final String ALL_SCENARIOS = "abcdefghijk";
+    private static final String ALL_SCENARIOS = "abcdefghijklmn";
 
-    @Option(names = "--only", paramLabel = "TIER", split = ",", description = "${COMPLETION-CANDIDATES}. Default: all.")
-    private Set<Tier> tiers = EnumSet.allOf(Tier.class);
+    @Option(
+            names = "--only",
+            paramLabel = "TIER",
+            split = ",",
+            description = "${COMPLETION-CANDIDATES}. Default: all but MYSQL.")
+    private Set<Tier> tiers = EnumSet.complementOf(EnumSet.of(Tier.MYSQL));
 
     @Option(
             names = "--scenarios",
             paramLabel = "LETTERS",
-            description = "Letters from a to k, such as af. Default: all.")
+            description = "Letters from a to n, such as af. Default: all.")
     private String scenarios = ALL_SCENARIOS;
 
     @Option(
@@ -51,13 +55,14 @@ final class Main implements Callable<Integer> {
     @Option(
             names = "--rounds",
             paramLabel = "N",
-            description = "Rounds of a, b, c, d, f and g. Default: ${DEFAULT-VALUE}.")
+            description = "Rounds of a, b, c, d, f, g, l, m and n. Default: ${DEFAULT-VALUE}.")
     private int rounds = 3;
 
     @Option(
             names = "--seconds",
             paramLabel = "N",
-            description = "The length of a round; i and j take four times as long. Default: ${DEFAULT-VALUE}.")
+            description =
+                    "The length of a round; i, j, l and m take 4 times as long, and n 12 times. Default: ${DEFAULT-VALUE}.")
     private double seconds = 0.5;
 
     @Option(
@@ -110,7 +115,7 @@ final class Main implements Callable<Integer> {
         chosen.removeIf(scenario -> !scenarios.toLowerCase(Locale.ROOT).contains(scenario.letter));
         if (chosen.isEmpty() || rounds < 1 || !(seconds > 0) || !(warmUp >= 0) || !(idle > 0)) {
             return fail(
-                    "give a scenario from a to k, at least one round, and positive lengths",
+                    "give a scenario from a to n, at least one round, and positive lengths",
                     CommandLine.ExitCode.USAGE);
         }
         if (plot != null && saved.isEmpty()) {

@@ -7,11 +7,15 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** One MariaDB server that syncs its commits to disk, with the tables that the peers need. */
+/** One MariaDB or MySQL server that syncs its commits to disk, with the tables that the peers need. */
 final class MariaDbServers implements Servers {
-    private final MariaDbServer server = new MariaDbServer("--max-connections=1000");
+    private final MariaDbServer server;
+    private final boolean mySql;
 
-    MariaDbServers() {
+    MariaDbServers(boolean mySql) {
+        this.mySql = mySql;
+        String connections = "--max-connections=1000";
+        server = mySql ? MariaDbServer.mySql(Map.of(), connections) : new MariaDbServer(connections);
         server.sql(JdbcPeers.TABLES);
         server.sql("CREATE DATABASE row_locks");
     }
@@ -25,6 +29,14 @@ final class MariaDbServers implements Servers {
         return database(ports, "test") + "?user=test";
     }
 
+    static String mySqlDatabase(List<Integer> ports, String name) {
+        return "jdbc:mysql://127.0.0.1:" + ports.get(0) + "/" + name;
+    }
+
+    static String mySqlUrl(List<Integer> ports) {
+        return mySqlDatabase(ports, "test") + "?user=test";
+    }
+
     @Override
     public List<Integer> ports() {
         return List.of(server.port());
@@ -32,7 +44,7 @@ final class MariaDbServers implements Servers {
 
     @Override
     public String version() {
-        return "MariaDB " + server.text("SELECT version()").replaceAll("-.*", "");
+        return (mySql ? "MySQL " : "MariaDB ") + server.text("SELECT version()").replaceAll("-.*", "");
     }
 
     /** Counts statements by kind, and uses the server's Questions counter as the number of requests. */

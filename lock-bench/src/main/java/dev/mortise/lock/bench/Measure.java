@@ -27,6 +27,8 @@ enum Measure {
     ACQUIRE_TIME("acquire", "us/lock", true, "elapsed time per lock of the last 1,000 acquisitions, on 16 threads"),
     FAILED_WAITS("failed waits", "", true, "acquires that threw, or had not returned 10 s after the end"),
     FAILED_RELEASES("failed releases", "", true, "releases that threw"),
+    FAILED_CALLS("failed calls", "", true, "acquires and releases that threw, or had not returned 60 s after the end"),
+    CONNECTIONS("connections", "", true, "the most connections open at once, to all servers, including idle ones"),
     LONGEST_GAP("longest gap", "ms", true, "the longest time for which no waiter had the lock"),
     COUNT("operations", "", false, "all operations, including those that ended after the round"),
     OTHERS("others", "cores", true, "CPU used meanwhile by processes that are not part of the benchmark");

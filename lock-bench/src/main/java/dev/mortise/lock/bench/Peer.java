@@ -1,6 +1,7 @@
 package dev.mortise.lock.bench;
 
 import static dev.mortise.lock.bench.Workload.*;
+import static dev.mortise.lock.bench.Workload.BUSY;
 
 import dev.mortise.lock.LockClient;
 import io.etcd.jetcd.Client;
@@ -263,7 +264,37 @@ enum Peer {
             "JdbcLockRegistry over HikariCP, which polls every 100 ms. No token, and no automatic renewal.",
             JdbcLockRegistry.class,
             except(HOLD, RESTART),
-            target -> JdbcPeers.spring(MariaDbServers.url(target.ports()), target.lean()));
+            target -> JdbcPeers.spring(MariaDbServers.url(target.ports()), target.lean())),
+    MORTISE_ADVISORY_MYSQL(
+            Kind.MORTISE,
+            "Mortise lock-jdbc, advisory",
+            "Default settings.",
+            LockClient.class,
+            EnumSet.of(BUSY),
+            target -> Libraries.mortise(MariaDbServers.mySqlDatabase(target.ports(), "test"), Map.of("user", "test"))),
+    MORTISE_TABLE_MYSQL(
+            Kind.MORTISE,
+            "Mortise lock-jdbc, table",
+            "With the option strategy=table.",
+            LockClient.class,
+            EnumSet.of(BUSY),
+            target -> Libraries.mortise(
+                    MariaDbServers.mySqlDatabase(target.ports(), "row_locks"),
+                    Map.of("user", "test", "strategy", "table"))),
+    SHEDLOCK_MYSQL(
+            Kind.PEER,
+            "ShedLock, polled",
+            "JdbcTemplateLockProvider with usingDbTime, over HikariCP. No token.",
+            LockProvider.class,
+            EnumSet.of(BUSY),
+            target -> JdbcPeers.shedLock(MariaDbServers.mySqlUrl(target.ports()), target.lean())),
+    SPRING_MYSQL(
+            Kind.PEER,
+            "Spring Integration, polled",
+            "JdbcLockRegistry over HikariCP. No token, and no automatic renewal.",
+            JdbcLockRegistry.class,
+            EnumSet.of(BUSY),
+            target -> JdbcPeers.spring(MariaDbServers.mySqlUrl(target.ports()), target.lean()));
 
     /** The peer's role in the report. */
     enum Kind {
@@ -302,6 +333,9 @@ enum Peer {
     }
 
     boolean takesPart(Scenario scenario) {
+        if (kind == Kind.FLOOR && scenario.workload == BUSY) {
+            return false; // A floor opens a connection for each name.
+        }
         // RedissonRedLock would need 1,000 Redisson clients in one process, which would be the bottleneck.
         return workloads.contains(scenario.workload) && !(this == RED_LOCK && scenario == Scenario.MANY_WAITERS);
     }
@@ -317,7 +351,7 @@ enum Peer {
             default -> tier().floor;
         };
         Peer floor = scenario.workload == ALONE || scenario.workload == DISTINCT ? uncontended : tier().handOffFloor;
-        return floor.takesPart(scenario) ? floor : null;
+        return floor.kind == Kind.FLOOR && floor.takesPart(scenario) ? floor : null;
     }
 
     /** The other libraries on the same store that take part in the scenario. */

@@ -132,7 +132,7 @@ final class Report {
 
     private static List<String> headings(Scenario scenario) {
         List<String> all = new ArrayList<>(List.of("", scenario.lead().heading()));
-        if (scenario.isTimed()) {
+        if (scenario.isTimed() && scenario.workload != Workload.BUSY) {
             all.add("x floor");
         }
         scenario.columns().stream().skip(1).map(Measure::heading).forEach(all::add);
@@ -141,7 +141,7 @@ final class Report {
 
     private List<String> cells(Results.Row row) {
         List<String> all = new ArrayList<>(List.of(row.peer.title, range(row, row.scenario.lead())));
-        if (row.scenario.isTimed()) {
+        if (row.scenario.isTimed() && row.scenario.workload != Workload.BUSY) {
             all.add(timesFloor(row));
         }
         row.scenario.columns().stream()

@@ -1,6 +1,8 @@
 package dev.mortise.lock.bench;
 
 import static dev.mortise.lock.bench.Measure.*;
+import static dev.mortise.lock.bench.Measure.CONNECTIONS;
+import static dev.mortise.lock.bench.Measure.FAILED_CALLS;
 
 import java.util.List;
 
@@ -16,7 +18,10 @@ enum Scenario {
     MANY_HELD("h", "10,000 locks held", Workload.HOLD, Deployment.LOOPBACK, 10_000),
     FEW_WAITERS("i", "20 clients wait for one name", Workload.QUEUE, Deployment.LOOPBACK, 20),
     MANY_WAITERS("j", "200 clients wait for one name", Workload.QUEUE, Deployment.LOOPBACK, 200),
-    RESTART("k", "rolling restart under load", Workload.RESTART, Deployment.CLUSTER, 4);
+    RESTART("k", "rolling restart under load", Workload.RESTART, Deployment.CLUSTER, 4),
+    BUSY_20("l", "busy service, 20 threads", Workload.BUSY, Deployment.NETWORK, 20),
+    BUSY_200("m", "busy service, 200 threads", Workload.BUSY, Deployment.NETWORK, 200),
+    BUSY_2000("n", "busy service, 2,000 threads", Workload.BUSY, Deployment.NETWORK, 2_000);
 
     /** The letter that selects the scenario on the command line. */
     final String letter;
@@ -53,6 +58,9 @@ enum Scenario {
             case RESTART ->
                 "One client holds 100 locks and four take turns on another, while each server is stopped and"
                         + " started in turn.";
+            case BUSY ->
+                "Each thread of one process locks a name that was never used, works for 5 ms and releases,"
+                        + " with 1 ms added each way. The percentiles are of acquire plus release, without the work.";
         };
     }
 
@@ -79,6 +87,7 @@ enum Scenario {
                 List.of(COMMAND_RATE, LOST, HEAP, ACQUIRE_TIME, REQUEST_RATE, SCRIPT_RATE, THREADS, CPU_RATE, OTHERS);
             case QUEUE -> List.of(REQUESTS, P50, RATE, FAILED_WAITS, OVERLAPS, OTHERS);
             case RESTART -> List.of(LOST, FAILED_WAITS, FAILED_RELEASES, OVERLAPS, LONGEST_GAP, RATE);
+            case BUSY -> List.of(RATE, P50, P99, FAILED_CALLS, CONNECTIONS, CPU, SERVER_CPU, REQUESTS, OTHERS);
         };
     }
 
@@ -91,6 +100,7 @@ enum Scenario {
             case HOLD -> List.of(COMMAND_RATE, HEAP);
             case QUEUE -> List.of(REQUESTS, RATE);
             case RESTART -> List.of(LOST, FAILED_WAITS);
+            case BUSY -> List.of(RATE, P99);
         };
     }
 
@@ -98,9 +108,13 @@ enum Scenario {
         return columns().get(0);
     }
 
-    /** Whether it is measured in several rounds, beside a floor. */
+    /** Whether it is measured in several rounds. */
     boolean isTimed() {
         return workload != Workload.HOLD && workload != Workload.QUEUE && workload != Workload.RESTART;
+    }
+
+    static List<Scenario> busy() {
+        return List.of(BUSY_20, BUSY_200, BUSY_2000);
     }
 
     @Override

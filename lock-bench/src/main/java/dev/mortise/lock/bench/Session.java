@@ -17,6 +17,11 @@ interface Session {
             throw new UnsupportedOperationException("this peer does not hold locks for long");
         }
 
+        /** As {@link #close}, but may keep for the next handle what a thread would reuse for its next name. */
+        default void recycle() throws Exception {
+            close();
+        }
+
         @Override
         default void close() throws Exception {}
     }

@@ -1,13 +1,18 @@
 package dev.mortise.lock.bench;
 
 import static dev.mortise.lock.bench.Measure.*;
+import static dev.mortise.lock.bench.Measure.CONNECTIONS;
+import static dev.mortise.lock.bench.Measure.FAILED_CALLS;
+import static dev.mortise.lock.bench.Measure.P99;
 import static dev.mortise.lock.bench.Scenario.*;
+import static dev.mortise.lock.bench.Scenario.BUSY_20;
+import static dev.mortise.lock.bench.Scenario.BUSY_200;
+import static dev.mortise.lock.bench.Scenario.BUSY_2000;
 
 import java.util.ArrayList;
-import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.function.Function;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.Collectors;
@@ -17,6 +22,11 @@ import java.util.stream.Stream;
 /** The published table and plot. Each figure is the median over several runs of one run's median round. */
 final class Summary {
     private static final double PLOT_WIDTH = 300;
+
+    /** The height of one store's three bars, and of its two in the busy service. */
+    private static final int PITCH = 50;
+
+    private static final int BUSY_PITCH = 36;
 
     private final List<Results> runs;
     private final List<Peer> ours = Peer.all(Peer.Kind.MORTISE);
@@ -30,14 +40,15 @@ final class Summary {
         List<String> lines = new ArrayList<>();
         lines.add(row("", Summary::name));
         lines.add("|---".repeat(ours.size() + 1) + "|");
-        timed(lines, ALONE, "acquire and release");
-        lines.add(row("**(b)** 32 names: rate, × closest peer", peer -> lead(DISTINCT, RATE, peer)));
-        lines.add(row("**(c)** 16 threads: rate, × closest peer", peer -> lead(ONE_NAME, RATE, peer)));
-        timed(lines, HAND_OFF, "hand-off");
+        List.of(BUSY_200, BUSY_20, BUSY_2000).forEach(scenario -> busy(lines, scenario));
+        timed(lines, ALONE, "**one thread:** acquire and release");
+        lines.add(row("**32 threads, 32 names:** rate, × closest peer", peer -> lead(DISTINCT, RATE, peer)));
+        lines.add(row("**16 threads, one name:** rate, × closest peer", peer -> lead(ONE_NAME, RATE, peer)));
+        timed(lines, HAND_OFF, "**four processes, one name:** hand-off");
         lines.add(row("hand-offs, % of acquisitions", peer -> number(value(HAND_OFF, MOVED, peer))));
-        timed(lines, REMOTE_ALONE, "acquire and release at 1 ms");
-        timed(lines, REMOTE_HAND_OFF, "hand-off at 1 ms");
-        lines.add(row("**(e / h)** 1,000 / 10,000 held: lost", peer -> pair(IDLE, MANY_HELD, LOST, peer)));
+        timed(lines, REMOTE_ALONE, "**one thread:** acquire and release at 1 ms");
+        timed(lines, REMOTE_HAND_OFF, "**four clients take turns:** hand-off at 1 ms");
+        lines.add(row("**1,000 / 10,000 locks held:** lost", peer -> pair(IDLE, MANY_HELD, LOST, peer)));
         lines.add(row("lost by each peer, of 10,000", peer -> rivals(MANY_HELD, peer, LOST)));
         lines.add(row("heap per lock, bytes", peer -> pair(IDLE, MANY_HELD, HEAP, peer)));
         lines.add(row("each peer, at 10,000", peer -> rivals(MANY_HELD, peer, HEAP)));
@@ -45,13 +56,13 @@ final class Summary {
         lines.add(row("requests per second to hold them", peer -> pair(IDLE, MANY_HELD, REQUEST_RATE, peer)));
         lines.add(row("each peer, at 10,000", peer -> rivals(MANY_HELD, peer, REQUEST_RATE)));
         lines.add(row(
-                "**(i / j)** 20 / 200 waiting: requests per hand-off",
+                "**20 / 200 clients wait:** requests per hand-off",
                 peer -> pair(FEW_WAITERS, MANY_WAITERS, REQUESTS, peer)));
         lines.add(row("each peer, at 200", peer -> rivals(MANY_WAITERS, peer, REQUESTS)));
         lines.add(row("hand-offs per second", peer -> pair(FEW_WAITERS, MANY_WAITERS, RATE, peer)));
         lines.add(row("each peer, at 200", peer -> rivals(MANY_WAITERS, peer, RATE)));
         lines.add(row(
-                "**(k)** restart: lost / failed waits / failed releases",
+                "**rolling restart:** lost / failed waits / failed releases",
                 peer -> values(RESTART, peer, LOST, FAILED_WAITS, FAILED_RELEASES)));
         lines.add(row("each peer", peer -> rivals(RESTART, peer, LOST, FAILED_WAITS, FAILED_RELEASES)));
         lines.add(row("longest gap, ms", peer -> values(RESTART, peer, LONGEST_GAP)));
@@ -61,8 +72,22 @@ final class Summary {
         return String.join("\n", lines) + "\n";
     }
 
+    private void busy(List<String> lines, Scenario scenario) {
+        lines.add(row("**" + scenario.title + ":** locks per second", peer -> values(scenario, peer, RATE)));
+        lines.add(row("rate, × closest peer", peer -> lead(scenario, RATE, peer)));
+        lines.add(row("p99, ms: Mortise (each peer)", peer -> beside(scenario, P99, 1e3, peer)));
+        lines.add(row("connections: Mortise (each peer)", peer -> beside(scenario, CONNECTIONS, 1, peer)));
+        lines.add(row("failed calls: Mortise (each peer)", peer -> beside(scenario, FAILED_CALLS, 1, peer)));
+    }
+
+    private String beside(Scenario scenario, Measure measure, double unit, Peer peer) {
+        return peer.rivals(scenario).stream()
+                .map(rival -> number(value(scenario, measure, rival) / unit))
+                .collect(Collectors.joining("; ", number(value(scenario, measure, peer) / unit) + " (", ")"));
+    }
+
     private void timed(List<String> lines, Scenario scenario, String what) {
-        lines.add(row("**(" + scenario.letter + ")** " + what + ", µs", peer -> number(value(scenario, P50, peer))));
+        lines.add(row(what + ", µs", peer -> number(value(scenario, P50, peer))));
         lines.add(row("speed, × floor", peer -> {
             Peer floor = peer.floor(scenario);
             return floor == null ? "-" : ratio(run -> run.speedUps(scenario, P50, peer, floor));
@@ -92,7 +117,7 @@ final class Summary {
                 if (row.failure != null) {
                     lines.add(where + row.failure);
                 }
-                for (Measure measure : List.of(OVERLAPS, LOST, FAILED_WAITS, FAILED_RELEASES)) {
+                for (Measure measure : List.of(OVERLAPS, LOST, FAILED_WAITS, FAILED_RELEASES, FAILED_CALLS)) {
                     if (row.worst(measure) > 0) {
                         lines.add(where + measure.label + " " + number(row.worst(measure)));
                     }
@@ -102,51 +127,93 @@ final class Summary {
         return lines;
     }
 
-    /** An SVG plot of the two scenarios with a network delay. */
+    /** An SVG plot of the busy service with 200 threads, above the other two scenarios with a network delay. */
     String plot() {
-        List<Map<String, Object>> panels = new ArrayList<>();
-        for (Scenario scenario : List.of(REMOTE_ALONE, REMOTE_HAND_OFF)) {
-            Map<Peer, double[]> groups = new EnumMap<>(Peer.class);
-            for (Peer peer : ours) {
-                double fastestRival = peer.rivals(scenario).stream()
-                        .mapToDouble(rival -> value(scenario, P50, rival))
-                        .filter(Double::isFinite)
-                        .min()
-                        .orElse(Double.NaN);
-                double floor = value(scenario, P50, Objects.requireNonNull(peer.floor(scenario)));
-                groups.put(peer, new double[] {floor, value(scenario, P50, peer), fastestRival});
-            }
-            panels.add(Map.of(
-                    "left",
-                    150 + 370 * panels.size(),
-                    "title",
-                    scenario == REMOTE_ALONE ? "Acquire and release, ms" : "Hand-off, ms",
-                    "bars",
-                    bars(groups)));
-        }
-        List<Map<String, Object>> labels = new ArrayList<>();
-        ours.forEach(peer -> labels.add(Map.of("text", name(peer), "top", 50 * labels.size() + 24)));
-        return Report.render("summary.svg", Map.of("panels", panels, "labels", labels));
+        List<Peer> withFloor =
+                ours.stream().filter(peer -> peer.takesPart(REMOTE_ALONE)).toList();
+        int second = 110 + BUSY_PITCH * ours.size();
+        Map<String, Object> busy = section(
+                "Busy service: 200 threads lock new names and work for 5 ms",
+                80,
+                labels(ours, BUSY_PITCH, 17),
+                panel(150, "Locks per second; longer is better", bars(BUSY_200, RATE, ours, BUSY_PITCH)),
+                panel(520, "Acquire and release, p99 in ms; shorter is better", bars(BUSY_200, P99, ours, BUSY_PITCH)));
+        Map<String, Object> quiet = section(
+                "Light load: medians; shorter is better",
+                second + 30,
+                labels(withFloor, PITCH, 24),
+                panel(150, "Acquire and release, ms", bars(REMOTE_ALONE, P50, withFloor, PITCH)),
+                panel(520, "Hand-off, ms", bars(REMOTE_HAND_OFF, P50, withFloor, PITCH)));
+        return Report.render(
+                "summary.svg",
+                Map.of("sections", List.of(busy, quiet), "height", second + 36 + PITCH * withFloor.size()));
     }
 
-    /** A bar of more than four times Mortise's slowest is cut off, so that the others stay readable. */
-    private static List<Map<String, Object>> bars(Map<Peer, double[]> groups) {
-        double limit = 4 * finiteMax(groups.values().stream().mapToDouble(group -> group[1]));
-        double most = Math.min(limit, finiteMax(groups.values().stream().flatMapToDouble(DoubleStream::of)));
-        List<String> kinds = List.of("floor", "mortise", "peer");
+    private static Map<String, Object> section(
+            String heading,
+            int top,
+            List<Map<String, Object>> labels,
+            Map<String, Object> left,
+            Map<String, Object> right) {
+        return Map.of("heading", heading, "top", top, "labels", labels, "panels", List.of(left, right));
+    }
+
+    private static Map<String, Object> panel(int left, String title, List<Map<String, Object>> bars) {
+        return Map.of("left", left, "title", title, "bars", bars);
+    }
+
+    private static List<Map<String, Object>> labels(List<Peer> peers, int pitch, int baseline) {
+        List<Map<String, Object>> labels = new ArrayList<>();
+        peers.forEach(peer -> labels.add(Map.of("text", name(peer), "top", pitch * labels.size() + baseline)));
+        return labels;
+    }
+
+    /** A bar of more than four times Mortise's longest is cut off, so that the others stay readable. */
+    private List<Map<String, Object>> bars(Scenario scenario, Measure measure, List<Peer> peers, int pitch) {
+        List<Map<String, Double>> groups =
+                peers.stream().map(peer -> group(scenario, measure, peer)).toList();
+        double limit = 4 * finiteMax(peers.stream().mapToDouble(peer -> value(scenario, measure, peer)));
+        double most = Math.min(
+                limit,
+                finiteMax(groups.stream()
+                        .flatMap(group -> group.values().stream())
+                        .mapToDouble(value -> value)));
         List<Map<String, Object>> bars = new ArrayList<>();
-        for (double[] group : groups.values()) {
-            for (int i = 0; i < group.length; i++) {
-                long width = Double.isFinite(group[i]) ? Math.round(Math.min(1, group[i] / most) * PLOT_WIDTH) : 0;
+        for (int i = 0; i < groups.size(); i++) {
+            int top = pitch * i;
+            for (Map.Entry<String, Double> bar : groups.get(i).entrySet()) {
+                double value = bar.getValue();
+                long width = Double.isFinite(value) ? Math.round(Math.min(1, value / most) * PLOT_WIDTH) : 0;
                 bars.add(Map.of(
-                        "kind", kinds.get(i),
-                        "top", 50 * (bars.size() / 3) + 13 * i,
-                        "width", width,
-                        "after", width + 4,
-                        "value", number(group[i] / 1e3) + (group[i] > most ? " (cut)" : "")));
+                        "kind",
+                        bar.getKey(),
+                        "top",
+                        top,
+                        "width",
+                        width,
+                        "after",
+                        width + 4,
+                        "value",
+                        number(measure == RATE ? value : value / 1e3) + (value > most ? " (cut)" : "")));
+                top += 13;
             }
         }
         return bars;
+    }
+
+    /** The values of the floor if there is one, of Mortise and of the best peer, by the style of their bars. */
+    private Map<String, Double> group(Scenario scenario, Measure measure, Peer peer) {
+        Map<String, Double> group = new LinkedHashMap<>();
+        Peer floor = peer.floor(scenario);
+        if (floor != null) {
+            group.put("floor", value(scenario, measure, floor));
+        }
+        group.put("mortise", value(scenario, measure, peer));
+        DoubleStream rivals = peer.rivals(scenario).stream()
+                .mapToDouble(rival -> value(scenario, measure, rival))
+                .filter(Double::isFinite);
+        group.put("peer", (measure.lowerIsBetter ? rivals.min() : rivals.max()).orElse(Double.NaN));
+        return group;
     }
 
     private static double finiteMax(DoubleStream values) {

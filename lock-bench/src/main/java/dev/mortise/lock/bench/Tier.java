@@ -12,7 +12,9 @@ enum Tier {
     ETCD("etcd", Peer.BARE_TXNS, Peer.BARE_QUEUE_ETCD),
     ZOOKEEPER("ZooKeeper", Peer.BARE_NODE, Peer.BARE_QUEUE_ZOOKEEPER),
     POSTGRES("PostgreSQL", Peer.BARE_ADVISORY, Peer.BARE_ADVISORY),
-    MARIADB("MariaDB", Peer.BARE_GET_LOCK, Peer.BARE_GET_LOCK);
+    MARIADB("MariaDB", Peer.BARE_GET_LOCK, Peer.BARE_GET_LOCK),
+    /** Runs only the busy service, which has no floor. */
+    MYSQL("MySQL", Peer.MORTISE_ADVISORY_MYSQL, Peer.MORTISE_ADVISORY_MYSQL);
 
     static final int REDLOCK_SERVERS = 5;
 
@@ -21,7 +23,7 @@ enum Tier {
 
     final String title;
 
-    /** The tier's floor, which is declared first among its peers. */
+    /** The tier's floor, which is declared first among its peers; without a floor, its first peer. */
     final Peer floor;
 
     /** The floor for scenarios in which clients wait. */
@@ -41,7 +43,8 @@ enum Tier {
             case ETCD -> new EtcdServers(deployment);
             case ZOOKEEPER -> new ZooKeeperServers(deployment);
             case POSTGRES -> new PostgresServers();
-            case MARIADB -> new MariaDbServers();
+            case MARIADB -> new MariaDbServers(false);
+            case MYSQL -> new MariaDbServers(true);
         };
         Servers servers = deployment == Deployment.NETWORK ? new RemoteServers(local) : local;
         if (this == REDLOCK) {

@@ -45,6 +45,7 @@ final class Worker {
 
     private final List<LockHandle> handles = new ArrayList<>();
     private Scenario scenario = Scenario.ALONE;
+    private String prefix = "";
     private Waiters waiters = new Waiters();
     private @Nullable HeldLocks held;
 
@@ -127,6 +128,7 @@ final class Worker {
                 }
             }
             case HOLD -> held = new HeldLocks(session, name, scenario.size);
+            case BUSY -> prefix = name;
             case TURNS, QUEUE -> addWaiters(name);
             case RESTART -> {
                 held = new HeldLocks(session, name, HELD_DURING_RESTART);
@@ -167,6 +169,7 @@ final class Worker {
                 TimeUnit.NANOSECONDS.sleep(nanos);
                 waiters.into(results);
             }
+            case BUSY -> new BusyService(session, prefix).play(scenario.size, nanos, results);
             case RESTART -> throw new IllegalStateException("a restart runs from ready to finish");
         }
     }

@@ -11,5 +11,7 @@ enum Workload {
     HOLD,
     /** As {@link #TURNS}, with so many clients that only requests are compared. */
     QUEUE,
-    RESTART
+    RESTART,
+    /** Request threads lock names that were never used: see {@link BusyService}. */
+    BUSY
 }

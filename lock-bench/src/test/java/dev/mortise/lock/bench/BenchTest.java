@@ -239,6 +239,21 @@ final class BenchTest {
     }
 
     @Test
+    void aBusyServiceCountsEachPeersOwnConnections() throws Exception {
+        Results results = run(plan(Tier.REDIS, EnumSet.of(Scenario.BUSY_20), EnumSet.of(Peer.RLOCK, Peer.SHEDLOCK)));
+
+        // Lettuce shares one connection, and Redisson keeps a pool.
+        assertThat(results.row(Scenario.BUSY_20, Peer.SHEDLOCK).values(Measure.CONNECTIONS))
+                .containsOnly(1.0);
+        assertThat(results.row(Scenario.BUSY_20, Peer.RLOCK).best(Measure.CONNECTIONS))
+                .isGreaterThan(1);
+        for (Results.Row row : results.rows()) {
+            assertThat(row.best(Measure.P50)).as(row.peer.title).isGreaterThan(4000);
+            assertThat(row.worst(Measure.FAILED_CALLS)).as(row.peer.title).isZero();
+        }
+    }
+
+    @Test
     void twentyClientsWait() throws Exception {
         Set<Peer> peers = EnumSet.of(Peer.MORTISE_REDIS, Peer.RLOCK, Peer.SPRING);
         for (Results.Row row :

@@ -54,6 +54,29 @@ final class LoadsTest {
     }
 
     @Test
+    void aBusyServiceUsesEachNameOnceAndCountsFailedCalls() throws InterruptedException {
+        List<String> names = new CopyOnWriteArrayList<>();
+        Session session = name -> new Unlocked() {
+            @Override
+            public void release() throws IOException {
+                names.add(name);
+                if (name.hashCode() % 2 == 0) {
+                    throw new IOException("expected by the test");
+                }
+            }
+        };
+        Map<Measure, Double> results = new EnumMap<>(Measure.class);
+
+        new BusyService(session, "name").play(20, Duration.ofMillis(50).toNanos(), results);
+
+        long failed = names.stream().filter(name -> name.hashCode() % 2 == 0).count();
+        assertThat(failed).isPositive();
+        assertThat(names).doesNotHaveDuplicates();
+        assertThat(results).containsEntry(Measure.FAILED_CALLS, (double) failed).containsEntry(Measure.COUNT, (double)
+                (names.size() - failed));
+    }
+
+    @Test
     void overlapsAreCounted() throws InterruptedException {
         assertThat(runUntil(Measure.OVERLAPS, 4, new Unlocked())).containsEntry(Measure.FAILED_WAITS, 0.0);
     }

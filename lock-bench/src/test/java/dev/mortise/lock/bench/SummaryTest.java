@@ -39,6 +39,24 @@ final class SummaryTest {
     }
 
     @Test
+    void theBusyServiceComesFirstAndIsComparedWithTheBestPeer() {
+        Results results = run(400);
+        add(results, Scenario.BUSY_200, Peer.MORTISE_REDIS, Measure.RATE, 7000);
+        add(results, Scenario.BUSY_200, Peer.RLOCK, Measure.RATE, 3000);
+        add(results, Scenario.BUSY_200, Peer.SHEDLOCK, Measure.RATE, 8000);
+        Summary summary = new Summary(List.of(results));
+
+        assertThat(summary.markdown().lines().skip(2).findFirst().orElseThrow())
+                .startsWith("| **busy service, 200 threads:** locks per second | 7,000 |");
+        assertThat(summary.markdown())
+                .contains("- Missed: lock-redis (m): at least the rate of every peer: 0.88")
+                .doesNotContain("**(");
+        assertThat(Pages.parse(summary.plot()).getDocumentElement().getTextContent())
+                .containsSubsequence("7,000", "8,000", "0.40")
+                .doesNotContain("3,000");
+    }
+
+    @Test
     void aMedianHidesNoLostLock() {
         List<Results> runs = List.of(new Results(), new Results(), new Results());
         for (int i = 0; i < runs.size(); i++) {
