@@ -246,6 +246,10 @@ final class ClaimState {
         return heir && token == 0;
     }
 
+    synchronized boolean wasGranted() {
+        return granted;
+    }
+
     synchronized boolean isHeld(long now) {
         return granted && !acquiring && !revoked && !expireIfDue(now);
     }

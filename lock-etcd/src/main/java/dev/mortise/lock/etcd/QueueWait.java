@@ -89,7 +89,7 @@ final class QueueWait {
         int connection = requests.transport().connection();
         try (KeyWatch watch = requests.transport().watch(key)) {
             boolean begun = watch.begun(watchLimit());
-            QueueView view = entry.read(settings.step(patience));
+            QueueView view = isStillFarBack(last) ? last : entry.read(settings.step(patience));
             outageEnd = null;
             if (view == null || view.isFirst() || !view.nearest().key().equals(key)) {
                 return view;
@@ -109,6 +109,16 @@ final class QueueWait {
             }
             return view;
         }
+    }
+
+    /**
+     * Spares the server a sort of a long queue. In a short queue the nearest key is often gone already, and a marker
+     * needs the quarantine check of a full read.
+     */
+    private boolean isStillFarBack(QueueView last) throws StoreFailure, InterruptedException {
+        return last.revision() == 0
+                && !StoredLayout.isMarker(last.nearest().key())
+                && entry.isStillBehind(last.nearest(), settings.step(patience));
     }
 
     /** Retries while the key may still exist, which keeps the position. */

@@ -9,6 +9,7 @@ import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
 import java.lang.System.Logger;
@@ -77,7 +78,7 @@ final class Release {
      */
     private boolean delete(StoredLayout keys, Claim claim, @Nullable ClaimState state, boolean repeated, Deadline limit)
             throws StoreFailure, InterruptedException {
-        Call<Result> call = requests.txn(readAndDelete(keys, claim));
+        Call<Result> call = requests.txn(readAndDelete(keys, claim, state));
         Result result = call.await(limit);
         if (state != null) {
             claims.forget(state);
@@ -85,10 +86,20 @@ final class Release {
         return wasFirst(result, keys.of(claim.owner()), repeated || call.leftUnanswered());
     }
 
-    private static List<RequestOp> readAndDelete(StoredLayout keys, Claim claim) {
-        List<RequestOp> operations = new ArrayList<>(List.of(Ops.get(Ops.oldest(keys, 2))));
+    /**
+     * To find the oldest keys, every member sorts the whole queue. A granted claim needs only its own key, because no
+     * key can appear ahead of it.
+     */
+    private static List<RequestOp> readAndDelete(StoredLayout keys, Claim claim, @Nullable ClaimState state) {
+        List<RequestOp> operations = new ArrayList<>();
+        operations.add(Ops.get(state != null && state.wasGranted() ? ownKey(state) : Ops.oldest(keys, 2)));
         operations.addAll(Claims.deletes(keys, claim));
         return operations;
+    }
+
+    /** A newer key of the same owner has another position in the queue. */
+    private static RangeRequest.Builder ownKey(ClaimState state) {
+        return Ops.key(state.key()).setMaxCreateRevision(state.token());
     }
 
     private static boolean wasFirst(Result deleted, String key, boolean repeated) throws StoreFailure {
@@ -128,7 +139,7 @@ final class Release {
                 .addCompare(Ops.createdAt(state.key(), state.token()))
                 .addCompare(Ops.allCreatedAt(state.keys(), state.token()))
                 .addAllSuccess(Claims.deletes(state.keys(), state.claim()))
-                .addAllFailure(readAndDelete(state.keys(), state.claim()));
+                .addAllFailure(readAndDelete(state.keys(), state.claim(), state));
         try {
             Result result;
             try {

@@ -14,6 +14,8 @@ import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
+import io.etcd.jetcd.api.RangeRequest;
+import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
 import io.grpc.Context;
 import io.grpc.Status;
@@ -21,6 +23,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -225,6 +228,62 @@ class ProtocolTest extends InterceptedFixture {
         assertThat(waits).noneMatch(Future::isDone);
         backend.release(held.claim());
         await().until(() -> waits.stream().filter(Future::isDone).count() == 1);
+    }
+
+    /** Records the reads of each transaction that is sent from now on. */
+    private List<List<RangeRequest>> recordReads() {
+        List<List<RangeRequest>> reads = new CopyOnWriteArrayList<>();
+        client.onTxn = request -> {
+            reads.add(request.getSuccessList().stream()
+                    .filter(RequestOp::hasRequestRange)
+                    .map(RequestOp::getRequestRange)
+                    .toList());
+            return client.real.txn(request);
+        };
+        return reads;
+    }
+
+    private static long scans(List<List<RangeRequest>> reads) {
+        return reads.stream()
+                .flatMap(List::stream)
+                .filter(read -> !read.getRangeEnd().isEmpty())
+                .count();
+    }
+
+    @Test
+    void releaseOfAGrantedClaimDoesNotScanTheQueue() throws Exception {
+        Grant held = grant("a");
+        List<List<RangeRequest>> reads = recordReads();
+
+        assertThat(backend.release(held.claim())).isTrue();
+
+        assertThat(reads).isNotEmpty();
+        assertThat(scans(reads)).isZero();
+    }
+
+    @Test
+    void releaseOfAGrantedClaimIsFalseIfItsOwnerHasANewerKey() throws Exception {
+        Grant held = grant("a");
+        server.deleteAll("mortise//a");
+        server.ctl("put", "mortise//a/other", "1:20");
+        server.ctl("put", "mortise//a/" + held.owner(), "1:20");
+
+        assertThat(backend.release(held.claim())).isFalse();
+    }
+
+    @Test
+    void waiterInALongQueueScansItOnlyWhenItJoins() throws Exception {
+        for (int i = 0; i < QueueView.LIMIT; i++) {
+            server.ctl("put", "mortise//a/other-" + i, "1:20");
+        }
+        List<List<RangeRequest>> reads = recordReads();
+
+        FutureTask<Attempt> wait = startWaiter(backend, Holds.claim("a", LEASE));
+        await().until(() -> reads.size() >= 2);
+
+        assertThat(scans(reads)).isOne();
+        server.deleteAll("mortise//a/other-");
+        assertThat(wait.get(10, TimeUnit.SECONDS).grant()).isPresent();
     }
 
     @Test
