@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** One call of acquire. Guarded by the engine's mutex. */
@@ -24,8 +25,14 @@ final class Waiter {
         DONE
     }
 
-    /** The longest delay between attempts, as a multiple of the store's suggested delay. */
+    /** The longest delay between the attempts of a short wait, as a multiple of the store's suggested delay. */
     private static final int LONGEST_PAUSE = 16;
+
+    /** The time for which one holder has been in the way, divided by this, is the delay of a long wait. */
+    private static final int WAIT_PER_PAUSE = 8;
+
+    /** The limit of that delay. With jitter, it allows at most two requests a second. */
+    private static final long IDLE_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
     private final EngineContext context;
     private final String name;
@@ -65,6 +72,9 @@ final class Waiter {
 
     /** The latest end of the holder's lease, according to the last refusal. */
     private long heldUntil;
+
+    /** The first refusal since the lock last changed hands, as far as the refusals show. */
+    private long heldSince;
 
     Waiter(EngineContext context, String name, LeaseOptions options, boolean isQueued, long patience, Executor on) {
         this.context = context;
@@ -219,21 +229,29 @@ final class Waiter {
 
     /**
      * Returns when to retry. The delay doubles while the same lease is in the way and resets when another has begun,
-     * because a lock that changes hands is soon free. It never extends past the known end of the holder's lease.
+     * because a lock that changes hands is soon free. Behind one holder, it is at least a fixed share of the time
+     * waited, up to {@link #IDLE_PAUSE}. It never extends past the known end of the holder's lease.
      */
     long nextRetry(@Nullable Attempt held, long now) {
         long shortest = held == null ? context.callTimeout() / 16 : Nanos.of(held.pause());
         boolean first = pause == 0;
         boolean another = false;
+        boolean changedHands = false;
         if (held != null && held.rest().isPresent()) {
             long rest = Nanos.of(held.rest().get());
             // Another lease has begun if the earliest possible end of this one is after the latest possible end of the
             // previous one.
-            another = !first && sentAt + rest - heldUntil > 1_000_000;
+            long shift = sentAt + rest - heldUntil;
+            another = !first && shift > 1_000_000;
+            // A renewal moves the end by a third of the lease, so a smaller shift shows a new holder.
+            changedHands = another && shift < rest / 4;
             heldUntil = now + rest;
         }
         pause = first || another ? shortest : Math.min(pause * 2, shortest * LONGEST_PAUSE);
-        long wake = now + context.jitter(pause);
+        if (first || changedHands) {
+            heldSince = now;
+        }
+        long wake = now + context.jitter(Math.max(pause, Math.min((now - heldSince) / WAIT_PER_PAUSE, IDLE_PAUSE)));
         if (held != null && held.rest().isPresent()) {
             wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
         }

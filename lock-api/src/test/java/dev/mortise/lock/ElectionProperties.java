@@ -79,6 +79,9 @@ class ElectionProperties extends VirtualTimeProperty {
                 }
                 Arrays.fill(world.cutOff, false);
             }
+            if (variant == Variant.STOPS_ONLY_AFTER_THE_LOSS) {
+                return; // Its terms ignore a close, which would hide the overlap that a later seed finds.
+            }
             // Every candidate can still lead: each does so before it leaves.
             for (int left = CLIENTS; left > 0; left--) {
                 elections.get(awaitLeader(world, elections)).close();

@@ -484,7 +484,7 @@ class EngineTest {
         }
         int before = a.calls;
         world.advance(Duration.ofSeconds(10));
-        assertThat(a.calls - before).as("questions in ten seconds").isBetween(60, 130);
+        assertThat(a.calls - before).as("questions in ten seconds").isBetween(25, 50);
         held.close();
         world.advance(Duration.ofSeconds(20));
         assertThat(served).hasSize(1000).isSorted();
