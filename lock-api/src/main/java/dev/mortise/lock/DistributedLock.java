@@ -130,6 +130,10 @@ public final class DistributedLock {
     /**
      * As {@link #tryAcquire(Duration)}, but does not block the caller. Cancelling or otherwise completing the future
      * ends the wait, and a lease that arrives after that is released.
+     *
+     * <p>Unless the store is {@linkplain dev.mortise.lock.spi.Guarantees#fair() fair}, a client's asynchronous calls
+     * share a bounded number of threads. Their first requests are sent in order. If many wait, most of them poll, so
+     * thousands of waits can take seconds to notice a release.
      */
     public CompletableFuture<Optional<Lease>> tryAcquireAsync(Duration patience) {
         return engine.acquireAsync(name, options(), LeaseOptions.patience(patience));

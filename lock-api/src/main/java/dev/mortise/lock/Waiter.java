@@ -19,7 +19,7 @@ final class Waiter {
         QUEUED,
         /** The waiter's request is in flight. */
         CALLING,
-        /** The waiter is first in the queue, and waits to retry or for this client's own hold to end. */
+        /** The waiter is first in the queue, and waits to retry, for the throttle, or for this client's own hold to end. */
         PAUSING,
         /** The waiter has a result, or was abandoned. */
         DONE
@@ -34,6 +34,9 @@ final class Waiter {
     /** The limit of that delay. With jitter, it allows at most two requests a second. */
     private static final long IDLE_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
+    /** The longest time for which the retries of younger waits may overtake a retry. */
+    private static final long LONGEST_YIELD = TimeUnit.SECONDS.toNanos(10);
+
     private final EngineContext context;
     private final String name;
     private final LeaseOptions options;
@@ -41,6 +44,7 @@ final class Waiter {
     private final long start;
     private final long end;
     private final Executor on;
+    private final boolean isAsync;
     private final Caller caller = Caller.of("acquire");
     private final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
 
@@ -64,6 +68,14 @@ final class Waiter {
     /** Undoes the claim of an abandoned call that does not return. */
     private Alarms.@Nullable Alarm orphan;
 
+    /** The request that waits in the throttle. It ends with {@link #alarm}. */
+    private Throttle.@Nullable Request deferred;
+
+    /** The throttle's admission of the call in flight. */
+    private Throttle.@Nullable Request admitted;
+
+    private boolean isRetrying;
+
     private @Nullable Hold granted;
     private long pause;
     private long sentAt;
@@ -76,7 +88,14 @@ final class Waiter {
     /** The first refusal since the lock last changed hands, as far as the refusals show. */
     private long heldSince;
 
-    Waiter(EngineContext context, String name, LeaseOptions options, boolean isQueued, long patience, Executor on) {
+    Waiter(
+            EngineContext context,
+            String name,
+            LeaseOptions options,
+            boolean isQueued,
+            long patience,
+            Executor on,
+            boolean isAsync) {
         this.context = context;
         this.name = name;
         this.options = options;
@@ -84,6 +103,7 @@ final class Waiter {
         this.start = context.now();
         this.end = start + patience;
         this.on = on;
+        this.isAsync = isAsync;
     }
 
     String name() {
@@ -92,6 +112,24 @@ final class Waiter {
 
     boolean isQueued() {
         return isQueued;
+    }
+
+    boolean isAsync() {
+        return isAsync;
+    }
+
+    /** Whether the last attempt was refused or failed, and nothing has shown since that the lock is free. */
+    boolean isRetrying() {
+        return isRetrying;
+    }
+
+    void attemptFailed() {
+        isRetrying = true;
+    }
+
+    /** The retry's rank in the throttle. Short waits go before long ones, and so do waits that are about to end. */
+    long retryRank(long now) {
+        return Nanos.earlier(now + Math.min(now - start, LONGEST_YIELD), end);
     }
 
     long start() {
@@ -147,6 +185,32 @@ final class Waiter {
 
     void cancelAlarm() {
         context.alarms().cancel(alarm);
+        if (deferred != null && deferred.isQueued()) {
+            deferred.end();
+        }
+        deferred = null;
+    }
+
+    /** Pauses until the throttle admits the request, or else gives up at {@code until}. */
+    void defer(Throttle.Request request, long until, Runnable giveUp) {
+        state = State.PAUSING;
+        setAlarm(until, giveUp);
+        deferred = request;
+    }
+
+    boolean isDeferred() {
+        return deferred != null;
+    }
+
+    void admit(Throttle.Request request) {
+        admitted = request;
+    }
+
+    /** Frees the slot of a call that has returned, or is not expected to. */
+    void freeSlot() {
+        if (admitted != null) {
+            admitted.end();
+        }
     }
 
     void warnAfterOneLease(Runnable action) {
@@ -203,6 +267,7 @@ final class Waiter {
 
     void callReturned() {
         context.alarms().cancel(orphan);
+        freeSlot();
     }
 
     void interruptCall() {
@@ -223,7 +288,10 @@ final class Waiter {
         // A thread that runs its own calls gets here only if its call has not begun, and never will.
         if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
             interruptCall();
-            orphan = context.alarms().at(context.now() + context.callTimeout(), () -> undos.add(sent, 0, true));
+            orphan = context.alarms().at(context.now() + context.callTimeout(), () -> {
+                undos.add(sent, 0, true);
+                freeSlot();
+            });
         }
     }
 
@@ -260,6 +328,7 @@ final class Waiter {
 
     void resetBackOff() {
         pause = 0;
+        isRetrying = false;
     }
 
     Hold firstTurn(Grant grant, long now) {

@@ -20,11 +20,12 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The pending acquires of one client. Each name has a FIFO queue, whose head alone calls the store; an acquire without
- * patience bypasses it. Guarded by the engine's mutex.
+ * patience bypasses it. {@link Throttle} bounds the requests of all names together. Guarded by the engine's mutex.
  */
 final class Waiters {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
@@ -33,16 +34,22 @@ final class Waiters {
     private final Set<Waiter> unqueued = new HashSet<>();
     private long numbers;
 
+    /** When the store last responded to an acquire. */
+    private long respondedAt;
+
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
     private final Outages outages;
+    private final Throttle throttle;
 
     Waiters(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
         outages = new Outages(context, undos);
+        throttle = new Throttle(context);
+        respondedAt = context.now();
     }
 
     /**
@@ -56,7 +63,7 @@ final class Waiters {
             throw new InterruptedException();
         }
         Workers.CallerExecutor here = context.workers().here();
-        Waiter waiter = start(name, options, wait, patience, here);
+        Waiter waiter = start(name, options, wait, patience, here, false);
         try {
             here.await(waiter.done());
         } catch (InterruptedException e) {
@@ -70,21 +77,26 @@ final class Waiters {
     /** Acquires without blocking the caller. A lease that arrives after the future is complete is released. */
     CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
         CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
-        Waiter waiter = start(name, options, true, patience, context.workers().waiting());
+        Waiter waiter = start(name, options, true, patience, context.workers().waiting(), true);
         // The future completes on a worker thread, because the user's stages run on the completing thread.
         CompletableFuture<?> unused = waiter.done()
-                .whenComplete((lease, error) -> context.workers().waiting().execute(() -> {
+                .whenComplete((lease, error) -> context.workers().completions().execute(() -> {
                     boolean taken = error != null ? given.completeExceptionally(error) : given.complete(lease);
                     if (!taken) {
                         releaseUnwanted(waiter);
                     }
                 }));
-        unused = given.whenComplete((lease, error) -> abandon(waiter));
+        unused = given.whenComplete((lease, error) -> {
+            // Waiting for the mutex here would look like a stage that blocks.
+            if (!waiter.done().isDone()) {
+                abandon(waiter);
+            }
+        });
         return given;
     }
 
-    private Waiter start(String name, LeaseOptions options, boolean wait, long patience, Executor on) {
-        Waiter waiter = new Waiter(context, name, options, wait && patience > 0, patience, on);
+    private Waiter start(String name, LeaseOptions options, boolean wait, long patience, Executor on, boolean async) {
+        Waiter waiter = new Waiter(context, name, options, wait && patience > 0, patience, on, async);
         context.lock();
         try {
             if (context.isClosed()) {
@@ -122,6 +134,11 @@ final class Waiters {
         queue.remove(waiter);
         unqueued.add(waiter);
         if (holds.ownHold(waiter.name()) != null) {
+            finish(waiter, Optional.empty(), null);
+        } else if (failure == null
+                && throttle.hasBacklog()
+                && isKnownHeld(queue.iterator().next())) {
+            // A check for each of thousands of waits would bypass the throttle.
             finish(waiter, Optional.empty(), null);
         } else if (failure == null && context.outageLimit() > 0) {
             // The head may be blocked in a call, or pausing after an old response.
@@ -166,16 +183,68 @@ final class Waiters {
         });
     }
 
+    /**
+     * Sends a request as soon as the throttle allows. A blocking caller's first request needs no other thread, and a
+     * waiter in a fair store must keep its place in the store's queue, so neither is throttled.
+     */
     private void sendAcquire(Waiter waiter) {
+        if (context.guarantees().fair() || !(waiter.isAsync() || waiter.isRetrying())) {
+            send(waiter, true);
+            return;
+        }
+        waiter.cancelAlarm();
+        Consumer<Throttle.Request> send = request -> sendAdmitted(waiter, request);
+        Throttle.Request request = waiter.isRetrying()
+                ? throttle.retry(waiter.isAsync(), waiter.retryRank(context.now()), send)
+                : throttle.first(send);
+        if (request.isQueued()) {
+            // A retry gives up earlier, because it has a result, which a request that is cut off would turn into an
+            // error.
+            long grace = waiter.isRetrying() ? context.callTimeout() / 2 : context.callTimeout();
+            waiter.defer(request, waiter.end() + grace, () -> timedOutInThrottle(waiter));
+        }
+    }
+
+    private void sendAdmitted(Waiter waiter, Throttle.Request request) {
+        boolean late = waiter.isDeferred() && waiter.isOver(context.now());
+        waiter.admit(request);
+        Claim claim = send(waiter, request.mayBlock());
+        if (late) {
+            // The time in the throttle counts toward the call timeout.
+            watchForHang(waiter, claim, waiter.end() + context.callTimeout());
+        }
+    }
+
+    /** Ends a wait whose last request was not sent. It must not report an unavailable store as "held". */
+    private void timedOutInThrottle(Waiter waiter) {
+        Throwable failure = outages.lastFailure(waiter.name());
+        if (failure == null && !isKnownHeld(waiter)) {
+            failure = LockStoreException.transientFailure(
+                    context.store(),
+                    "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
+                    "check that the store responds, or allow more patience; nothing was acquired",
+                    false,
+                    null);
+        }
+        finish(waiter, Optional.empty(), failure);
+    }
+
+    /** Whether the last refusal may stand in for another request, because the store still responds. */
+    private boolean isKnownHeld(Waiter head) {
+        return head.isRetrying() && context.now() - respondedAt < context.callTimeout();
+    }
+
+    private Claim send(Waiter waiter, boolean mayBlock) {
         // The flag counts a lease from the sending of the request, so that request must not wait in the store.
         boolean neverRenewed = waiter.needsNoRenewal();
-        Duration left = neverRenewed ? Duration.ZERO : waiter.left(context.now());
+        Duration left = neverRenewed || !mayBlock ? Duration.ZERO : waiter.left(context.now());
         Claim claim = begin(waiter, left, neverRenewed);
         Throwable retried = outages.lastFailure(waiter.name());
         context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
         Duration patience = retried == null ? left : Duration.ZERO;
         waiter.send(claim, patience, (attempt, error) -> onResponse(waiter, claim, attempt, error));
+        return claim;
     }
 
     private Claim begin(Waiter waiter, Duration left, boolean neverRenewed) {
@@ -253,6 +322,7 @@ final class Waiters {
     /** Fails a waiter whose backend call has not returned in time, so that the queue can move on. */
     private void hung(Waiter waiter, Claim claim) {
         waiter.interruptCall();
+        waiter.freeSlot();
         undos.add(claim, 0, true);
         finish(
                 waiter,
@@ -289,6 +359,7 @@ final class Waiters {
                 }
                 grant = null;
             } else {
+                respondedAt = context.now();
                 outages.responded(waiter.name());
             }
             long now = context.now();
@@ -309,6 +380,7 @@ final class Waiters {
             if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
+            waiter.attemptFailed();
             if (failure != null && waiter.isQueued() && outages.isRetryable(failure)) {
                 retry(waiter, failure);
             } else if (failure != null) {

@@ -29,6 +29,11 @@ abstract class Workers {
     /** Runs tasks that may block for any time: asynchronous acquires, callbacks and listeners. */
     abstract Executor waiting();
 
+    /** Completes the user's futures, whose stages may block for any time. */
+    Executor completions() {
+        return waiting();
+    }
+
     /** Returns an executor that runs its tasks on the calling thread, while that thread waits. */
     abstract CallerExecutor here();
 
@@ -77,6 +82,8 @@ abstract class Workers {
         private final ThreadPoolExecutor renewals = pool("mortise-renew");
         private final ThreadPoolExecutor undos = pool("mortise-undo");
         private final ExecutorService waiting = waitingThreads();
+        private final Executor completions =
+                waiting instanceof ThreadPoolExecutor ? new Completions(waiting()) : waiting();
 
         private static ThreadPoolExecutor pool(String name) {
             ThreadPoolExecutor pool = new ThreadPoolExecutor(
@@ -131,6 +138,11 @@ abstract class Workers {
                     Threads.factory("mortise-last").newThread(task).start();
                 }
             };
+        }
+
+        @Override
+        Executor completions() {
+            return completions;
         }
 
         @Override

@@ -18,7 +18,7 @@ class EngineLayersTest {
     private static final List<List<Class<?>>> LAYERS = List.of(
             List.of(Hold.class),
             List.of(EngineContext.class),
-            List.of(Undos.class, Patience.class, Marks.class, LeaseLog.class),
+            List.of(Undos.class, Patience.class, Marks.class, LeaseLog.class, Throttle.class),
             List.of(HoldTable.class, Waiter.class, Revocation.class),
             List.of(Outages.class),
             List.of(Waiters.class, Adoption.class, Detachment.class),
