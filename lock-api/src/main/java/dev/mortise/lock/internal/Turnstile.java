@@ -16,13 +16,13 @@ public final class Turnstile {
         this.permits = permits;
     }
 
-    /** Returns false at the deadline, or soon after {@code closed} becomes true. */
+    /** Returns false at the deadline, or if no permit is free soon after {@code closed} becomes true. */
     public boolean enter(Deadline deadline, BooleanSupplier closed) throws InterruptedException {
         if (!deadline.awaitInOrder(first::tryLock)) {
             return false;
         }
         try {
-            return !closed.getAsBoolean() && deadline.await(permits::tryAcquire, closed);
+            return closed.getAsBoolean() ? permits.tryAcquire() : deadline.await(permits::tryAcquire, closed);
         } finally {
             first.unlock();
         }
