@@ -79,7 +79,7 @@ final class Batches {
     private List<Optional<Attempt>> acquireAll(List<Request> requests, Deadline deadline)
             throws StoreFailure, InterruptedException {
         Map<String, Request> open = firstOfEachName(requests);
-        Map<Request, Attempt> results = new IdentityHashMap<>();
+        IdentityHashMap<Request, Attempt> results = new IdentityHashMap<>();
         Call call = connections.forAcquireBatch(deadline);
         record Granted(List<Map.Entry<String, Long>> tokens, long since) {}
         send(Effect.WRITE, call, (db, since) -> new Granted(statements().acquire(db, entries(open)), since))
@@ -122,7 +122,7 @@ final class Batches {
     private List<Optional<Boolean>> releaseAll(List<Request> requests, Deadline deadline)
             throws StoreFailure, InterruptedException {
         Map<String, Request> open = firstOfEachName(requests);
-        Map<Request, Boolean> results = new IdentityHashMap<>();
+        IdentityHashMap<Request, Boolean> results = new IdentityHashMap<>();
         send(
                         Effect.WRITE,
                         connections.forReleaseBatch(deadline),
