@@ -1,7 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
-import java.util.LinkedHashSet;
+import java.util.Comparator;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Bounds the threads and the requests of one client's waits. An asynchronous request needs a slot, and a retry must fit
- * a rate. First requests go in order, and before retries. Guarded by the engine's mutex.
+ * a rate. First requests go before retries. Guarded by the engine's mutex.
  */
 final class Throttle {
     /** The slots for requests that may block in the store. */
@@ -29,10 +29,12 @@ final class Throttle {
 
     private static final long INTERVAL = TimeUnit.SECONDS.toNanos(1) / RETRIES_PER_SECOND;
 
+    private static final Comparator<Request> BY_RANK =
+            (a, b) -> a.rank != b.rank ? Long.signum(a.rank - b.rank) : Long.compare(a.order, b.order);
+
     private final EngineContext context;
-    private final Set<Request> firsts = new LinkedHashSet<>();
-    private final TreeSet<Request> retries =
-            new TreeSet<>((a, b) -> a.rank != b.rank ? Long.signum(a.rank - b.rank) : Long.compare(a.order, b.order));
+    private final TreeSet<Request> firsts = new TreeSet<>(BY_RANK);
+    private final TreeSet<Request> retries = new TreeSet<>(BY_RANK);
     private long order;
     private int blocking;
     private int brief;
@@ -88,9 +90,9 @@ final class Throttle {
         }
     }
 
-    /** Runs {@code send} when a slot is free, which may be now. */
-    Request first(Consumer<Request> send) {
-        return add(firsts, new Request(true, 0, send));
+    /** Runs {@code send} when a slot is free, which may be now. The rank is as for {@link #retry}. */
+    Request first(long rank, Consumer<Request> send) {
+        return add(firsts, new Request(true, rank, send));
     }
 
     /**
@@ -137,7 +139,7 @@ final class Throttle {
 
     private @Nullable Request take() {
         long now = context.now();
-        Request first = firsts.isEmpty() ? null : firsts.iterator().next();
+        Request first = firsts.isEmpty() ? null : firsts.first();
         boolean firstFits = first != null && hasRoomFor(first);
         boolean retryFits = !retries.isEmpty() && hasRoomFor(retries.first()) && Nanos.reached(now, nextRetry);
         if (retryFits && (!firstFits || firstsInARow >= FIRST_REQUESTS_PER_RETRY)) {

@@ -34,7 +34,7 @@ final class Waiter {
     /** The limit of that delay. With jitter, it allows at most two requests a second. */
     private static final long IDLE_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
-    /** The longest time for which the retries of younger waits may overtake a retry. */
+    /** The longest time for which the requests of younger waits may overtake a request. */
     private static final long LONGEST_YIELD = TimeUnit.SECONDS.toNanos(10);
 
     private final EngineContext context;
@@ -125,6 +125,11 @@ final class Waiter {
 
     void attemptFailed() {
         isRetrying = true;
+    }
+
+    /** The first request's rank in the throttle. A call with little patience overtakes a burst of long waits. */
+    long firstRank(long now) {
+        return Nanos.earlier(now + LONGEST_YIELD, end);
     }
 
     /** The retry's rank in the throttle. Short waits go before long ones, and so do waits that are about to end. */

@@ -196,7 +196,7 @@ final class Waiters {
         Consumer<Throttle.Request> send = request -> sendAdmitted(waiter, request);
         Throttle.Request request = waiter.isRetrying()
                 ? throttle.retry(waiter.isAsync(), waiter.retryRank(context.now()), send)
-                : throttle.first(send);
+                : throttle.first(waiter.firstRank(context.now()), send);
         if (request.isQueued()) {
             // A retry gives up earlier, because it has a result, which a request that is cut off would turn into an
             // error.

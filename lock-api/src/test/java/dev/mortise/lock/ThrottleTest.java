@@ -137,6 +137,14 @@ class ThrottleTest {
     }
 
     @Test
+    void aCallWithoutPatienceOvertakesABurstOfLongWaits() {
+        waitForHeld(5_000, UNLIMITED);
+        CompletableFuture<Optional<Lease>> free = acquire("free", Duration.ZERO);
+        time.advance(ROUND_TRIP.multipliedBy(2));
+        assertThat(free).matches(ThrottleTest::isGranted);
+    }
+
+    @Test
     void fewWaitsBlockInTheStoreAndAFreeLockTakesOneRoundTrip() {
         store.blocks = true;
         waitForHeld(5_000, UNLIMITED);

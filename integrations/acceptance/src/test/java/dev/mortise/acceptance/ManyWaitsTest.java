@@ -52,7 +52,8 @@ class ManyWaitsTest {
                 }
                 long inBurst = slowest(1, () -> client.lock("free").tryAcquire());
                 long behindBurst = slowest(
-                        1, () -> client.lock("free").tryAcquireAsync(PATIENCE).get());
+                        1,
+                        () -> client.lock("free").tryAcquireAsync(Duration.ZERO).get());
                 await().atMost(PATIENCE).until(() -> attempts.get() > 2 * WAITS);
                 long blocking = slowest(50, () -> client.lock("free").tryAcquire());
                 long async = slowest(
