@@ -4,6 +4,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Turnstile;
 import dev.mortise.lock.redlock.internal.protocol.Acquisition;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Listing;
@@ -37,6 +38,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
@@ -60,6 +62,13 @@ final class RedlockBackend implements LockBackend, ServerVersions {
 
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
 
+    /**
+     * Further acquires wait in the client. At the servers they would delay every response, until attempts time out and
+     * their retries add to the load.
+     */
+    static final int ACQUIRES_AT_ONCE = 128;
+
+    private final Turnstile acquires = new Turnstile(new Semaphore(ACQUIRES_AT_ONCE));
     private final String store;
     private final Set<String> versions;
     private final Protocol protocol;
@@ -150,8 +159,24 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        long start = context.nanoTime();
         Resends resends = new Resends(context, protocol.terms());
+        // A quarter of the call timeout is kept for the attempt.
+        if (!acquires.enter(resends.limit().plus(-nanos(context.callTimeout()) / 4), () -> closed)) {
+            requireOpen(tried);
+            throw StoreFailure.unavailable(
+                            "timed out behind this client's other acquires", "look for slow servers", false, null)
+                    .toException(store, tried);
+        }
+        try {
+            requireOpen(tried);
+            return acquire(tried, claim, lease, resends);
+        } finally {
+            acquires.leave();
+        }
+    }
+
+    private Attempt acquire(String tried, Claim claim, long lease, Resends resends) throws InterruptedException {
+        long start = context.nanoTime();
         Outcome outcome = null;
         while (outcome == null) {
             try {

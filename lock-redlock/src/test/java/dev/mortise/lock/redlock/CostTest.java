@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
@@ -96,6 +97,34 @@ class CostTest {
             assertThat(server.calls()).doesNotContainKeys("eval", "ping", "subscribe", "publish");
         }
         holds.judge(false);
+    }
+
+    @Test
+    void acquiresBeyondTheLimitWaitInTheClient() throws Exception {
+        LockBackend a = five.client(PATIENT);
+        holds.release(a, holds.sure(a, "warm", LEASE));
+        settle();
+        five.resetCalls();
+        List<FutureTask<Hold>> calls = new ArrayList<>();
+        List<Thread> threads = new ArrayList<>();
+        List<RedisServer> majority = five.servers.subList(1, 5);
+        majority.forEach(server -> server.signal("STOP"));
+        try {
+            for (int i = 0; i < 2 * RedlockBackend.ACQUIRES_AT_ONCE; i++) {
+                String name = "crowd-" + i;
+                calls.add(new FutureTask<>(() -> holds.sure(a, name, LEASE)));
+                threads.add(new Thread(calls.get(i)));
+                threads.get(i).start();
+            }
+            await().until(() -> threads.stream().allMatch(thread -> thread.getState() == Thread.State.TIMED_WAITING));
+            await().untilAsserted(() -> assertThat(five.servers.get(0).calls())
+                    .containsEntry("evalsha", (long) RedlockBackend.ACQUIRES_AT_ONCE));
+        } finally {
+            majority.forEach(server -> server.signal("CONT"));
+        }
+        for (FutureTask<Hold> call : calls) {
+            assertThat(holds.release(a, call.get())).isTrue();
+        }
     }
 
     /** A client whose clock is behind the others' tokens needs a second round only once, and then keeps up. */
