@@ -4,6 +4,7 @@ import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
@@ -22,6 +23,7 @@ final class Acquisition {
 
     private static final Duration QUARANTINE_CHECK = Duration.ofMillis(250);
 
+    private final AcquireLimit joins;
     private final QueueWatches watches;
     private final Settings settings;
     private final Requests requests;
@@ -35,6 +37,7 @@ final class Acquisition {
         this.pool = pool;
         this.claims = claims;
         this.quarantine = quarantine;
+        joins = new AcquireLimit(settings.context().callTimeout(), claims::isClosed);
         watches = new QueueWatches(requests.transport()::watch);
     }
 
@@ -90,7 +93,7 @@ final class Acquisition {
             throws StoreFailure, InterruptedException {
         QueueEntry entry = new QueueEntry(settings, requests, pool, claims, quarantine, state);
         try {
-            QueueView view = entry.enter(patience.isOver(), settings.step(whole));
+            QueueView view = join(entry, patience, whole);
             if (view != null && state.token() == 0) {
                 claims.abandon(state, settings.step(whole));
                 return held(view);
@@ -117,6 +120,17 @@ final class Acquisition {
             throw e;
         } finally {
             state.endAcquire(settings.now() + state.lease().nanos());
+        }
+    }
+
+    /** The limit covers only the join, so that waiters in the store's queue do not hold up other names. */
+    private @Nullable QueueView join(QueueEntry entry, Deadline patience, Deadline whole)
+            throws StoreFailure, InterruptedException {
+        joins.enter(settings.step(whole));
+        try {
+            return entry.enter(patience.isOver(), settings.step(whole));
+        } finally {
+            joins.leave();
         }
     }
 

@@ -7,10 +7,13 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -80,6 +83,37 @@ class ProtocolTest extends InterceptedFixture {
                 .txn(request)
                 .thenCompose(result -> CompletableFuture.failedFuture(
                         Failures.of(status.asException(), "server", true, Failures.Kind.PLAIN))));
+    }
+
+    @Test
+    void onlyJoinsCountAgainstTheLimitOfAcquires() throws Exception {
+        Intercepted patient = new Intercepted(
+                List.of(new Connections.Address("127.0.0.1", server.port())),
+                BackendContext.of(clock::get, Duration.ofMinutes(2)));
+        Claim holder = grant("a").claim();
+        try (LockBackend busy = patient.backend) {
+            CompletableFuture<Boolean> network = new CompletableFuture<>();
+            AtomicInteger sent = new AtomicInteger();
+            patient.onTxn = request -> {
+                sent.incrementAndGet();
+                return network.thenComposeAsync(open -> patient.real.txn(request));
+            };
+            List<Thread> threads = new ArrayList<>();
+            int waiters = AcquireLimit.AT_ONCE + 20;
+            for (int i = 0; i < waiters; i++) {
+                threads.add(EtcdStore.inAThread(
+                        new FutureTask<>(() -> busy.acquire(Holds.claim("a", LEASE), Duration.ofMinutes(1)))));
+            }
+            await().until(() -> sent.get() >= AcquireLimit.AT_ONCE
+                    && threads.stream().allMatch(thread -> thread.getState() == Thread.State.TIMED_WAITING));
+            assertThat(sent).hasValue(AcquireLimit.AT_ONCE);
+
+            network.complete(true);
+            await().until(() -> keys("a/") == waiters + 1);
+            assertThat(busy.acquire(Holds.claim("b", LEASE), Duration.ZERO).grant())
+                    .isPresent();
+        }
+        assertThat(backend.release(holder)).isTrue();
     }
 
     @Test

@@ -1,10 +1,10 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.internal.Turnstile;
 import dev.mortise.lock.redlock.internal.protocol.Acquisition;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Listing;
@@ -38,7 +38,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
@@ -62,13 +61,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
 
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
 
-    /**
-     * Further acquires wait in the client. At the servers they would delay every response, until attempts time out and
-     * their retries add to the load.
-     */
-    static final int ACQUIRES_AT_ONCE = 128;
-
-    private final Turnstile acquires = new Turnstile(new Semaphore(ACQUIRES_AT_ONCE));
+    private final AcquireLimit acquires;
     private final String store;
     private final Set<String> versions;
     private final Protocol protocol;
@@ -92,6 +85,7 @@ final class RedlockBackend implements LockBackend, ServerVersions {
         this.versions = Set.copyOf(versions);
         this.protocol = protocol;
         this.context = context;
+        acquires = new AcquireLimit(context.callTimeout(), () -> closed);
         this.longestMillis = protocol.terms().longestMillis();
         this.guarantees = guarantees(Duration.ofMillis(longestMillis));
         this.onClose = onClose;
@@ -160,12 +154,10 @@ final class RedlockBackend implements LockBackend, ServerVersions {
             throw new InterruptedException();
         }
         Resends resends = new Resends(context, protocol.terms());
-        // A quarter of the call timeout is kept for the attempt.
-        if (!acquires.enter(resends.limit().plus(-nanos(context.callTimeout()) / 4), () -> closed)) {
-            requireOpen(tried);
-            throw StoreFailure.unavailable(
-                            "timed out behind this client's other acquires", "look for slow servers", false, null)
-                    .toException(store, tried);
+        try {
+            acquires.enter(resends.limit());
+        } catch (StoreFailure e) {
+            throw e.toException(store, tried);
         }
         try {
             requireOpen(tried);

@@ -9,6 +9,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -110,15 +111,15 @@ class CostTest {
         List<RedisServer> majority = five.servers.subList(1, 5);
         majority.forEach(server -> server.signal("STOP"));
         try {
-            for (int i = 0; i < 2 * RedlockBackend.ACQUIRES_AT_ONCE; i++) {
+            for (int i = 0; i < 2 * AcquireLimit.AT_ONCE; i++) {
                 String name = "crowd-" + i;
                 calls.add(new FutureTask<>(() -> holds.sure(a, name, LEASE)));
                 threads.add(new Thread(calls.get(i)));
                 threads.get(i).start();
             }
             await().until(() -> threads.stream().allMatch(thread -> thread.getState() == Thread.State.TIMED_WAITING));
-            await().untilAsserted(() -> assertThat(five.servers.get(0).calls())
-                    .containsEntry("evalsha", (long) RedlockBackend.ACQUIRES_AT_ONCE));
+            await().untilAsserted(() ->
+                    assertThat(five.servers.get(0).calls()).containsEntry("evalsha", (long) AcquireLimit.AT_ONCE));
         } finally {
             majority.forEach(server -> server.signal("CONT"));
         }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
@@ -13,6 +14,7 @@ import java.time.Duration;
  * Thread-safe.
  */
 final class Acquisition {
+    private final AcquireLimit joins;
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
@@ -23,6 +25,7 @@ final class Acquisition {
         this.sessions = sessions;
         this.claims = claims;
         this.release = release;
+        joins = new AcquireLimit(settings.context().callTimeout(), sessions::isClosed);
     }
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
@@ -56,7 +59,7 @@ final class Acquisition {
                 entry.leave();
             }
             while (true) {
-                if (hasNode || entry.join(until)) {
+                if (hasNode || join(entry, until)) {
                     Attempt attempt = wait.run();
                     if (attempt != null) {
                         withdraw = false;
@@ -78,6 +81,16 @@ final class Acquisition {
             if (withdraw) {
                 release.withdraw(state); // The acquire was interrupted. The caller also releases the claim.
             }
+        }
+    }
+
+    /** The limit covers only the join, so that waiters in the store's queue do not hold up other names. */
+    private boolean join(QueueEntry entry, Deadline until) throws StoreFailure, InterruptedException {
+        joins.enter(until);
+        try {
+            return entry.join(until);
+        } finally {
+            joins.leave();
         }
     }
 }

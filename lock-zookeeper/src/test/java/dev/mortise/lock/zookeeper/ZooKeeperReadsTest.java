@@ -3,6 +3,7 @@ package dev.mortise.lock.zookeeper;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -80,6 +81,10 @@ class ZooKeeperReadsTest {
         final AtomicInteger eventsToLose = new AtomicInteger();
 
         Client() {
+            this(Duration.ofSeconds(5));
+        }
+
+        Client(Duration callTimeout) {
             clients.add(this);
             try {
                 proxy = new TcpProxy(server.port());
@@ -102,7 +107,7 @@ class ZooKeeperReadsTest {
                     },
                     "",
                     Duration.ofMillis(500),
-                    BackendContext.of(System::nanoTime, Duration.ofSeconds(5)));
+                    BackendContext.of(System::nanoTime, callTimeout));
             List<String> unused = takeRequests();
         }
 
@@ -297,6 +302,29 @@ class ZooKeeperReadsTest {
     }
 
     // With claims ahead
+
+    @Test
+    void onlyJoinsCountAgainstTheLimitOfAcquires() throws Exception {
+        Client busy = new Client(LONGEST);
+        Claim unused = busy.take();
+        int before = busy.count();
+        busy.proxy.requests(TcpProxy.Mode.HOLD);
+        List<Thread> threads = new ArrayList<>();
+        int waiters = AcquireLimit.AT_ONCE + 20;
+        for (int i = 0; i < waiters; i++) {
+            threads.add(new Thread(new FutureTask<>(() -> busy.backend.acquire(claim(), LONGEST))));
+            threads.get(i).start();
+        }
+        await().until(() -> threads.stream().allMatch(thread -> thread.getState() == Thread.State.TIMED_WAITING)
+                && busy.count() >= before + 2 * AcquireLimit.AT_ONCE);
+        assertThat(busy.takeRequests().stream().skip(before).filter("create"::equals))
+                .hasSize(AcquireLimit.AT_ONCE);
+
+        busy.proxy.heal();
+        await().atMost(LONGEST).until(() -> queue().size() == waiters + 1);
+        Claim other = Claim.of(name + "-free", "test~free", LEASE);
+        assertThat(busy.backend.acquire(other, Duration.ZERO).grant()).isPresent();
+    }
 
     /** A waiter watches its own node and those ahead. When those are gone, it needs no further request. */
     @Test
