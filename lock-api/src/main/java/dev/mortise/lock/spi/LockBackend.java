@@ -5,6 +5,7 @@ import java.util.Collection;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.Consumer;
 
 /**
@@ -215,6 +216,16 @@ public interface LockBackend extends AutoCloseable {
      */
     default Optional<Holder> quarantined(String name) {
         return Optional.empty();
+    }
+
+    /**
+     * Returns the distinct products and versions of the servers, such as {@code Redis 7.0.15}, for the kit's report. The
+     * default is empty.
+     *
+     * @throws LockStoreException if the store did not respond
+     */
+    default Set<String> serverVersions() {
+        return Set.of();
     }
 
     /**

@@ -4,7 +4,6 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -30,7 +29,7 @@ import java.util.function.Consumer;
  *
  * <p>etcd can revoke a lease early. The marker then keeps the claim's position until its {@link Quarantine} ends.
  */
-final class EtcdBackend implements LockBackend, ServerVersions {
+final class EtcdBackend implements LockBackend {
     static final Guarantees GUARANTEES = guarantees(Duration.ofSeconds(1));
 
     /** The minimum time limit for opening, because a new JVM must first load gRPC's classes. */

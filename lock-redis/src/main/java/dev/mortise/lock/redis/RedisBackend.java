@@ -1,7 +1,6 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.Pipelines;
@@ -33,7 +32,7 @@ import java.util.function.Consumer;
  *
  * <p>An acquire that arrives after its release finds the owner's released key and takes nothing.
  */
-final class RedisBackend implements LockBackend, ServerVersions {
+final class RedisBackend implements LockBackend {
 
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
             // A restart loses unsaved writes, a failover loses unreplicated ones, and a clock step ends leases early.

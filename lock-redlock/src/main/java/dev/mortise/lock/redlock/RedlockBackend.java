@@ -3,7 +3,6 @@ package dev.mortise.lock.redlock;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Acquisition;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
@@ -45,7 +44,7 @@ import java.util.function.Supplier;
 /**
  * Adapts the {@link Protocol} to the backend interface: blocks on its futures, and converts its results and failures.
  */
-final class RedlockBackend implements LockBackend, ServerVersions {
+final class RedlockBackend implements LockBackend {
     static final Duration SHORTEST_LEASE = Duration.ofMillis(100);
     static final Duration LONGEST_LEASE = Duration.ofSeconds(30);
     static final Duration ATTEMPT = Duration.ofSeconds(1);

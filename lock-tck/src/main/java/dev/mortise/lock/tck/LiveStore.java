@@ -1,7 +1,6 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -191,7 +190,7 @@ final class LiveStore implements Store {
     }
 
     /** A backend that records its claims, so that the store can release them when it closes. */
-    private final class Client extends ForwardingBackend implements ServerVersions {
+    private final class Client extends ForwardingBackend {
         private final LockBackend client;
 
         Client(LockBackend client) {
@@ -201,7 +200,7 @@ final class LiveStore implements Store {
 
         @Override
         public Set<String> serverVersions() {
-            return client instanceof ServerVersions known ? known.serverVersions() : Set.of();
+            return client.serverVersions();
         }
 
         private void begin(Claim claim) {

@@ -1,7 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -38,7 +37,7 @@ import org.apache.zookeeper.data.Stat;
  * pipelined. Only answered writes prove a session alive ({@code SessionProof}). Each claim expires independently of its
  * session. A node whose create got no response is found or deleted by its owner's name.
  */
-final class ZooKeeperBackend implements LockBackend, ServerVersions {
+final class ZooKeeperBackend implements LockBackend {
 
     /** The shortest lease that is requested from the servers by default. */
     static final Duration SHORTEST_LEASE = Duration.ofSeconds(1);

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.TlsSuite;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
@@ -49,10 +48,7 @@ class ZooKeeperTlsTest extends TlsSuite {
     @Test
     void theServerVersionIsReadOverTls() {
         try (LockBackend backend = open("localhost:" + port, true, options("trust", ca()), CALL_TIMEOUT)) {
-            assertThat(((ServerVersions) backend).serverVersions())
-                    .singleElement()
-                    .asString()
-                    .startsWith("ZooKeeper 3.");
+            assertThat(backend.serverVersions()).singleElement().asString().startsWith("ZooKeeper 3.");
         }
     }
 }

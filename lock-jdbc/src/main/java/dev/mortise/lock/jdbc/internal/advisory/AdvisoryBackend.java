@@ -1,7 +1,6 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.ProviderOptions.AdvisoryLimits;
 import dev.mortise.lock.jdbc.internal.table.TableBackend;
@@ -33,7 +32,7 @@ import java.util.Set;
  * by a {@link TableBackend} over the same pool. The server ends a session that is idle for a lease. Waits run on
  * separate threads, because a thread that reads from the driver cannot be interrupted.
  */
-public final class AdvisoryBackend implements LockBackend, ServerVersions {
+public final class AdvisoryBackend implements LockBackend {
 
     private final AdvisoryDialect dialect;
     private final BackendContext context;

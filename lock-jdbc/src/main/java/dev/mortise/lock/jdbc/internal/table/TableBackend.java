@@ -1,6 +1,5 @@
 package dev.mortise.lock.jdbc.internal.table;
 
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.jdbc.internal.connection.SessionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.sql.Row;
@@ -32,7 +31,7 @@ import java.util.UUID;
  * after a lost response, and is part of no other transaction. A result counts only after it has been read to its end,
  * which is when the statement has committed.
  */
-public final class TableBackend implements LockBackend, ServerVersions {
+public final class TableBackend implements LockBackend {
 
     private final Dialect dialect;
     private final TableConnections connections;

@@ -1,7 +1,6 @@
 package dev.mortise.lock.tck.internal.rules;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.ServerVersions;
 import dev.mortise.lock.spi.LockBackend;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -58,9 +57,7 @@ public final class Deployment {
 
     private void readVersion(LockBackend client) {
         try {
-            if (client instanceof ServerVersions servers) {
-                version = String.join(", ", new TreeSet<>(servers.serverVersions()));
-            }
+            version = String.join(", ", new TreeSet<>(client.serverVersions()));
         } catch (LockStoreException e) {
             add(String.valueOf(e.getMessage()));
         }
