@@ -27,6 +27,7 @@
     <module>lock-redis</module>
     <module>lock-zookeeper</module>
     <module>lock-redlock</module>
+    <module>lock-mongodb</module>
     <module>examples/hazelcast</module>
     <module>lock-cli</module>
     <module>examples/programs</module>
@@ -125,6 +126,12 @@
       <dependency>
         <groupId>dev.mortise</groupId>
         <artifactId>lock-zookeeper</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>dev.mortise</groupId>
+        <artifactId>lock-mongodb</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>
@@ -255,6 +262,11 @@
         <groupId>org.redisson</groupId>
         <artifactId>redisson</artifactId>
         <version>4.7.0</version>
+      </dependency>
+      <dependency>
+        <groupId>org.mongodb</groupId>
+        <artifactId>mongodb-driver-sync</artifactId>
+        <version>5.15.0</version>
       </dependency>
       <!-- jetcd and its dependencies bring several versions of these. -->
       <dependency>
@@ -390,6 +402,17 @@
         <groupId>net.javacrumbs.shedlock</groupId>
         <artifactId>shedlock-provider-jdbc-template</artifactId>
         <version>7.7.0</version>
+      </dependency>
+      <dependency>
+        <groupId>net.javacrumbs.shedlock</groupId>
+        <artifactId>shedlock-provider-mongo</artifactId>
+        <version>7.6.0</version>
+        <exclusions>
+          <exclusion>
+            <groupId>*</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+        </exclusions>
       </dependency>
       <dependency>
         <groupId>org.slf4j</groupId>

@@ -58,6 +58,11 @@
       </dependency>
       <dependency>
         <groupId>dev.mortise</groupId>
+        <artifactId>lock-mongodb</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>dev.mortise</groupId>
         <artifactId>lock-cli</artifactId>
         <version>${project.version}</version>
       </dependency>

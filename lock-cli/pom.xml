@@ -47,6 +47,10 @@
       <groupId>dev.mortise</groupId>
       <artifactId>lock-zookeeper</artifactId>
     </dependency>
+    <dependency>
+      <groupId>dev.mortise</groupId>
+      <artifactId>lock-mongodb</artifactId>
+    </dependency>
     <!-- Drivers that are optional in lock-jdbc. -->
     <dependency>
       <groupId>org.mariadb.jdbc</groupId>
@@ -204,6 +208,12 @@
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-zookeeper</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-mongodb</artifactId>
           <type>test-jar</type>
           <scope>test</scope>
         </dependency>

@@ -117,7 +117,7 @@ public final class Providers {
         if (scheme.matches("jdbc:(sqlite|h2|postgresql|mariadb|mysql)")) {
             return add + "jdbc";
         }
-        return Stream.of("redis", "redlock", "etcd", "zookeeper")
+        return Stream.of("redis", "redlock", "etcd", "zookeeper", "mongodb")
                 .filter(scheme::startsWith)
                 .map(store -> add + store)
                 .findFirst()

@@ -21,6 +21,7 @@ final class Commands {
               jdbc:postgresql://db/app             redlock://r1,r2,r3
               jdbc:mariadb://db/app                etcd://e1,e2,e3
               jdbc:mysql://db/app                  zookeeper://z1,z2,z3
+              mongodb://m1,m2,m3/app
 
             Durations: 500ms, 30s, 5m, 1h30m, 2d or PT30S.
 

@@ -25,7 +25,8 @@ class ConformanceTest {
         List<Row> rows = ConformanceTable.rows();
         List<String> modules = rows.stream().map(Row::module).distinct().toList();
         assertThat(modules)
-                .containsExactlyInAnyOrder("lock-redis", "lock-redlock", "lock-jdbc", "lock-etcd", "lock-zookeeper");
+                .containsExactlyInAnyOrder(
+                        "lock-redis", "lock-redlock", "lock-jdbc", "lock-etcd", "lock-zookeeper", "lock-mongodb");
         List<Row> reported = new ArrayList<>();
         for (String module : modules) {
             Path folder = Path.of("..", module, "target", "lock-tck");
@@ -42,7 +43,7 @@ class ConformanceTest {
             assertThat(reported)
                     .containsAll(rows.stream()
                             .filter(row -> thorough
-                                    || !(row.usesOwnClient() || row.store().startsWith("MySQL")))
+                                    || !(row.usesOwnClient() || row.store().matches("(MySQL|MongoDB).*")))
                             .toList());
         }
     }

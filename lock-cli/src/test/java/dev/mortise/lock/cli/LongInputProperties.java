@@ -50,7 +50,7 @@ class LongInputProperties {
     Arbitrary<String> places() {
         return Arbitraries.of(Providers.find().loaded().stream()
                 .filter(provider ->
-                        provider.getClass().getName().matches(".*\\.(jdbc|redis|redlock|etcd|zookeeper)\\..*"))
+                        provider.getClass().getName().matches(".*\\.(jdbc|redis|redlock|etcd|zookeeper|mongodb)\\..*"))
                 .flatMap(provider -> provider.schemes().keySet().stream().flatMap(scheme -> {
                     String store = switch (scheme) {
                         case "jdbc:sqlite" -> scheme + ":/none/db";

@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.mortise.lock.LockClient;
@@ -13,6 +14,7 @@ import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
@@ -51,7 +53,17 @@ import org.junit.jupiter.params.provider.ValueSource;
 @RealTime
 @ParameterizedClass
 @ValueSource(
-        strings = {"redis", "redlock", "etcd", "zookeeper", "postgresql", "postgresql-table", "mariadb", "h2", "sqlite"
+        strings = {
+            "redis",
+            "redlock",
+            "etcd",
+            "zookeeper",
+            "postgresql",
+            "postgresql-table",
+            "mariadb",
+            "h2",
+            "sqlite",
+            "mongodb"
         })
 class RecipesOnStoresTest {
     private static final Duration LONG = Duration.ofMinutes(2);
@@ -72,7 +84,9 @@ class RecipesOnStoresTest {
 
     @BeforeParameterizedClassInvocation
     static void start(String kind, @TempDir Path folder) {
+        assumeFalse(kind.equals("mongodb") && Boolean.getBoolean("mortise.skip-mongodb"), "see ./verify lock-cli");
         uri = switch (kind) {
+            case "mongodb" -> own(MongoServer.primary()).uri();
             case "redis" -> "redis://127.0.0.1:" + own(new RedisServer()).port();
             case "etcd" -> "etcd://127.0.0.1:" + own(new EtcdServer()).port();
             case "zookeeper" -> "zookeeper://" + own(new ZooKeeperServer()).connectString();

@@ -1,0 +1,93 @@
+package dev.mortise.lock.mongodb;
+
+import com.mongodb.client.MongoCollection;
+import com.mongodb.client.MongoDatabase;
+import com.mongodb.client.model.Filters;
+import com.mongodb.client.model.FindOneAndUpdateOptions;
+import com.mongodb.client.model.ReturnDocument;
+import dev.mortise.lock.spi.Claim;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.bson.Document;
+
+/**
+ * The stored format, and the expressions that the server evaluates on it. A lock is {@code {_id: name, owner, token,
+ * lease, until}}, and a mark is {@code {_id: {mark: name}, owner, mark}}.
+ */
+final class Documents {
+    static final int FORMAT = 1;
+
+    /** How long the server keeps an expired lock. Tokens increase as long as no clock goes back by that much. */
+    static final Duration RETENTION = Duration.ofDays(1);
+
+    /** The server's clock. It is rounded down to milliseconds, so a lease includes its last one. */
+    static final String NOW = "$$NOW";
+
+    static final Document FREE = new Document(Map.of("owner", "", "token", 0L, "lease", 0L, "until", NOW));
+    static final Document LIVE = op("$and", op("$ne", "$owner", ""), op("$gte", "$until", NOW));
+
+    private Documents() {}
+
+    static MongoCollection<Document> in(MongoDatabase database) {
+        return database.getCollection("mortise_locks");
+    }
+
+    static Document op(String operator, Object... arguments) {
+        return new Document(operator, List.of(arguments));
+    }
+
+    /** The server would read a user's text as a field name if it started with a dollar sign. */
+    static Document literal(Object value) {
+        return new Document("$literal", value);
+    }
+
+    static Document ownedBy(Claim claim) {
+        return op("$eq", "$owner", literal(claim.owner()));
+    }
+
+    /** The fields that give a lock to this claim. A repeated request keeps its token, and never shortens its lease. */
+    static Document grantTo(Claim claim, Duration lease) {
+        Document repeated = op("$and", LIVE, ownedBy(claim));
+        Document until = op("$add", NOW, lease.toMillis());
+        Document micros = op("$multiply", op("$toLong", NOW), 1000);
+        return new Document("owner", literal(claim.owner()))
+                .append("lease", op("$cond", repeated, op("$max", "$lease", lease.toMillis()), lease.toMillis()))
+                .append("until", op("$cond", repeated, op("$max", "$until", until), until))
+                .append("token", op("$cond", repeated, "$token", op("$max", op("$add", "$token", 1), micros)));
+    }
+
+    /**
+     * Atomically sets these fields if the condition holds, and returns the document. Its field {@code changed} has the
+     * condition's value, and {@code at} the server's time.
+     *
+     * <p>Writing {@code at} makes even a refusal or a read wait for a majority, so a deposed primary cannot answer from
+     * its stale copy. If the driver retries, the server returns the result of the first attempt.
+     *
+     * @param initial the fields of a document that does not exist yet
+     */
+    static Document change(MongoDatabase database, Object id, Document initial, Object condition, Document fields) {
+        return Objects.requireNonNull(in(database)
+                .findOneAndUpdate(
+                        Filters.eq(id),
+                        List.of(
+                                new Document("$replaceWith", op("$mergeObjects", initial, "$$ROOT")),
+                                new Document("$set", new Document("changed", condition).append("at", NOW)),
+                                new Document(
+                                        "$replaceWith",
+                                        op("$cond", "$changed", op("$mergeObjects", "$$ROOT", fields), "$$ROOT"))),
+                        new FindOneAndUpdateOptions().upsert(true).returnDocument(ReturnDocument.AFTER)));
+    }
+
+    /** The remaining lease; negative if it has expired. A request that was blocked has an outdated time. */
+    static Duration rest(Document lock) {
+        long rest = lock.getDate("until").toInstant().toEpochMilli()
+                - lock.getDate("at").toInstant().toEpochMilli();
+        return Duration.ofMillis(Math.min(rest, number(lock, "lease")));
+    }
+
+    static long number(Document document, String field) {
+        return document.get(field, Number.class).longValue();
+    }
+}

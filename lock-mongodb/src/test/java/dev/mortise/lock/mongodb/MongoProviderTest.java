@@ -1,0 +1,43 @@
+package dev.mortise.lock.mongodb;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Ports;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** The URIs that fail without a server. */
+class MongoProviderTest {
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+                    mongodb://u:hunter2@HOST/?tls=ture                     | true
+                    mongodb://u:hunter2@HOST/?tlsCAFile=ca.pem             | unknown option tlsCAFile
+                    mongodb://u:hunter2@HOST/?maxPoolSize=many             | maxpoolsize
+                    mongodb://u:hunter2@HOST/a.b                           | database
+                    mongodb://u:hunter2@HOST/a/b                           | database
+                    mongodb://u:hunter2@HOST,HOST/?directConnection=true   | Direct
+                    mongodb://u@HOST/?authMechanismProperties=a:b,hunter2  | authMechanismProperties
+                    mongodb://:hunter2@HOST                                | needs a user
+                    mongodb://u:hunter2@/app                               | host
+                    mongodb+srv://u:hunter2@HOST                           | port
+                    """)
+    void aWrongUriIsRefusedWithoutItsSecret(String uri, String cause) {
+        assertThatThrownBy(() -> LockClient.connect(uri.replace("HOST", "127.0.0.1:" + Ports.free())))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining(cause)
+                .hasMessageNotContaining("hunter2");
+    }
+
+    @Test
+    void aServerThatIsDownFailsAsTransient() {
+        String uri = "mongodb://u:hunter2@127.0.0.1:" + Ports.free();
+        assertThatThrownBy(() -> LockClient.connect(uri, Map.of("call-timeout", "200ms")))
+                .hasMessageContaining("primary can be reached")
+                .hasMessageNotContaining("hunter2")
+                .matches(e -> ((LockStoreException) e).isTransient());
+    }
+}

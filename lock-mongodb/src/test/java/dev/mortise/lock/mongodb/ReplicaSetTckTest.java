@@ -1,0 +1,15 @@
+package dev.mortise.lock.mongodb;
+
+import dev.mortise.lock.Slow;
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.testing.StoreTck;
+import java.io.IOException;
+
+/** Checks the rules of {@code docs/spec.md} on three members. */
+@Slow("needs MongoDB, which CI does not install")
+class ReplicaSetTckTest extends StoreTck {
+    @Override
+    protected Store store() throws IOException {
+        return new ReplicaSetStore(new ReplicaSet());
+    }
+}
