@@ -102,6 +102,11 @@
         </dependency>
         <dependency>
           <groupId>dev.mortise</groupId>
+          <artifactId>lock-mongodb</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
           <artifactId>lock-tck</artifactId>
           <scope>test</scope>
         </dependency>
@@ -138,6 +143,12 @@
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-zookeeper</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-mongodb</artifactId>
           <type>test-jar</type>
           <scope>test</scope>
         </dependency>

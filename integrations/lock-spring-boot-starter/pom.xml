@@ -134,6 +134,11 @@
         </exclusion>
       </exclusions>
     </dependency>
+    <dependency>
+      <groupId>dev.mortise</groupId>
+      <artifactId>lock-mongodb</artifactId>
+      <scope>provided</scope>
+    </dependency>
     <!-- Both Health classes carry its annotations, which the compiler reads. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
@@ -160,9 +165,11 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
-          <!-- The starter must work without these. The tests of mortise.redis are in integrations/acceptance. -->
+          <!-- The starter must work without these. The tests that use them are in integrations/acceptance. -->
           <classpathDependencyExcludes>
             <exclude>dev.mortise:lock-redis</exclude>
+            <exclude>dev.mortise:lock-mongodb</exclude>
+            <exclude>org.mongodb:*</exclude>
             <exclude>org.springframework.boot:spring-boot-data-redis</exclude>
           </classpathDependencyExcludes>
         </configuration>

@@ -124,6 +124,7 @@ class PackagesTest {
                     "redlock",
                     "etcd",
                     "zookeeper",
+                    "mongodb",
                     "micrometer",
                     "shedlock",
                     "spring-integration",
@@ -153,7 +154,7 @@ class PackagesTest {
                         place, link, "run", "a b", "-s", "jdbc:sqlite:locks.db", "-c", "echo \"$MORTISE_LOCK\""))
                 .isEqualTo("a b\n");
         assertThat(PrivateMaven.exec(place, link, "stores"))
-                .contains("etcd", "redis", "redlock", "zookeeper", "jdbc:mysql");
+                .contains("etcd", "redis", "redlock", "zookeeper", "mongodb", "jdbc:mysql");
         assertThat(PrivateMaven.exec(place, link, "--help")).contains("redis://cache", "Durations:", "Examples:");
         String complete = "source " + name + "/completion/mortise.bash; COMP_WORDS=(mortise run --once); COMP_CWORD=2;"
                 + " COMP_LINE='mortise run --once'; _complete_mortise; echo \"${COMPREPLY[@]}\"";

@@ -64,7 +64,8 @@ final class ClientFactory {
                             ? "Mortise has no store"
                             : "Both " + String.join(" and ", selectors) + " are set",
                     "Set either " + store.prefix() + "uri, such as redis://cache or jdbc:postgresql://db/app, or "
-                            + store.prefix() + "data-source, or " + store.prefix() + "redis=true." + dataSourceHint()
+                            + store.prefix() + "data-source, " + store.prefix() + "mongo-database or " + store.prefix()
+                            + "redis=true." + dataSourceHint()
                             + FOR_TESTS,
                     null);
         }
@@ -115,8 +116,7 @@ final class ClientFactory {
     private LockClient overApplication(MortiseProperties.Store store, String beanName) {
         Map<String, String> options = new TreeMap<>(store.options());
         return build(options, context -> {
-            ManagedBackend backend = new ManagedBackend(
-                    store.redis() ? redis(store, options) : database(store, options, beanName), context);
+            ManagedBackend backend = new ManagedBackend(source(store, options, beanName), context);
             try {
                 backend.connect();
             } catch (LockStoreException e) {
@@ -126,14 +126,25 @@ final class ClientFactory {
         });
     }
 
-    private StoreSource redis(MortiseProperties.Store store, Map<String, String> options) {
-        if (!ClassUtils.isPresent("dev.mortise.lock.redis.RedisLocks", beans.getBeanClassLoader())) {
+    private StoreSource source(MortiseProperties.Store store, Map<String, String> options, String beanName) {
+        if (store.redis()) {
+            requireModule(store, "redis", "RedisLocks");
+            return new RedisSource(beans, environment, options);
+        }
+        if (!store.mongoDatabase().isEmpty()) {
+            requireModule(store, "mongodb", "MongoLocks");
+            return new MongoSource(beans, environment, store.mongoDatabase(), options, beanName);
+        }
+        return database(store, options, beanName);
+    }
+
+    private void requireModule(MortiseProperties.Store store, String module, String type) {
+        if (!ClassUtils.isPresent("dev.mortise.lock." + module + "." + type, beans.getBeanClassLoader())) {
             throw new MortiseConfigurationException(
-                    store.prefix() + "redis is set, but Mortise's Redis store is missing",
-                    "Add dev.mortise:lock-redis.",
+                    store.selectors().get(0) + " is set, but Mortise's module for that store is missing",
+                    "Add dev.mortise:lock-" + module + ".",
                     null);
         }
-        return new RedisSource(beans, environment, options);
     }
 
     private StoreSource database(MortiseProperties.Store store, Map<String, String> options, String beanName) {

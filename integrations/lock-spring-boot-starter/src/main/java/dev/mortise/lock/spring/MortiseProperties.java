@@ -22,8 +22,17 @@ import org.springframework.core.env.StandardEnvironment;
 /** The properties under {@code mortise}. Text that is not set is empty. */
 final class MortiseProperties {
     static final List<String> NAMES = List.of(
-            "uri", "data-source", "redis", "connections", "options", "stakes", "stores", "fail-fast", "test-mode");
-    private static final List<String> OF_A_STORE = NAMES.subList(0, 5);
+            "uri",
+            "data-source",
+            "redis",
+            "mongo-database",
+            "connections",
+            "options",
+            "stakes",
+            "stores",
+            "fail-fast",
+            "test-mode");
+    private static final List<String> OF_A_STORE = NAMES.subList(0, 6);
 
     private final Binder binder;
     private final SortedSet<String> storeNames = new TreeSet<>();
@@ -74,11 +83,20 @@ final class MortiseProperties {
      * @param prefix of its properties, with the final dot
      */
     record Store(
-            String prefix, String uri, String dataSource, boolean redis, int connections, Map<String, String> options) {
+            String prefix,
+            String uri,
+            String dataSource,
+            boolean redis,
+            String mongoDatabase,
+            int connections,
+            Map<String, String> options) {
         /** The properties that select a store and are set. There must be one. */
         List<String> selectors() {
             return Stream.of(
-                            uri.isEmpty() ? "" : "uri", dataSource.isEmpty() ? "" : "data-source", redis ? "redis" : "")
+                            uri.isEmpty() ? "" : "uri",
+                            dataSource.isEmpty() ? "" : "data-source",
+                            redis ? "redis" : "",
+                            mongoDatabase.isEmpty() ? "" : "mongo-database")
                     .filter(name -> !name.isEmpty())
                     .map(prefix::concat)
                     .toList();
@@ -102,6 +120,7 @@ final class MortiseProperties {
                 text(prefix + "uri"),
                 text(prefix + "data-source"),
                 value(Option.flag("redis", false, ""), prefix + "redis"),
+                text(prefix + "mongo-database"),
                 value(Option.number("connections", 4, 0, 1000, ""), prefix + "connections"),
                 options);
     }
