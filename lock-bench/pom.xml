@@ -68,6 +68,10 @@
     </dependency>
     <dependency>
       <groupId>dev.mortise</groupId>
+      <artifactId>lock-mongodb</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>dev.mortise</groupId>
       <artifactId>lock-jdbc</artifactId>
     </dependency>
     <!-- Test servers. -Dmortise.quick builds no test jars, and so skips this module. -->
@@ -89,6 +93,11 @@
     <dependency>
       <groupId>dev.mortise</groupId>
       <artifactId>lock-zookeeper</artifactId>
+      <type>test-jar</type>
+    </dependency>
+    <dependency>
+      <groupId>dev.mortise</groupId>
+      <artifactId>lock-mongodb</artifactId>
       <type>test-jar</type>
     </dependency>
     <dependency>
@@ -175,6 +184,10 @@
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-provider-jdbc-template</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-provider-mongo</artifactId>
     </dependency>
     <dependency>
       <groupId>com.zaxxer</groupId>

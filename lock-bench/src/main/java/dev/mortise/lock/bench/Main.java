@@ -36,8 +36,8 @@ final class Main implements Callable<Integer> {
             names = "--only",
             paramLabel = "TIER",
             split = ",",
-            description = "${COMPLETION-CANDIDATES}. Default: all but MYSQL.")
-    private Set<Tier> tiers = EnumSet.complementOf(EnumSet.of(Tier.MYSQL));
+            description = "${COMPLETION-CANDIDATES}. Default: all but MYSQL and MONGODB.")
+    private Set<Tier> tiers = EnumSet.complementOf(EnumSet.of(Tier.MYSQL, Tier.MONGODB));
 
     @Option(
             names = "--scenarios",

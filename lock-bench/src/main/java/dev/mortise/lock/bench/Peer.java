@@ -3,6 +3,7 @@ package dev.mortise.lock.bench;
 import static dev.mortise.lock.bench.Workload.*;
 import static dev.mortise.lock.bench.Workload.BUSY;
 
+import com.mongodb.client.MongoClients;
 import dev.mortise.lock.LockClient;
 import io.etcd.jetcd.Client;
 import java.util.Arrays;
@@ -11,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.provider.mongo.MongoLockProvider;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreMutex;
 import org.apache.zookeeper.ZooKeeper;
@@ -294,7 +296,23 @@ enum Peer {
             "JdbcLockRegistry over HikariCP. No token, and no automatic renewal.",
             JdbcLockRegistry.class,
             EnumSet.of(BUSY),
-            target -> JdbcPeers.spring(MariaDbServers.mySqlUrl(target.ports()), target.lean()));
+            target -> JdbcPeers.spring(MariaDbServers.mySqlUrl(target.ports()), target.lean())),
+
+    MORTISE_MONGODB(
+            Kind.MORTISE,
+            "Mortise lock-mongodb",
+            "Default settings.",
+            LockClient.class,
+            EnumSet.of(BUSY),
+            target -> Libraries.mortise("mongodb://" + target.hosts())),
+    SHEDLOCK_MONGODB(
+            Kind.PEER,
+            "ShedLock, polled",
+            "MongoLockProvider. No token, and expiry by the client's clock.",
+            MongoLockProvider.class,
+            EnumSet.of(BUSY),
+            target -> Libraries.shedLock(new MongoLockProvider(
+                    MongoClients.create("mongodb://" + target.hosts()).getDatabase("shedlock"))));
 
     /** The peer's role in the report. */
     enum Kind {

@@ -13,8 +13,9 @@ enum Tier {
     ZOOKEEPER("ZooKeeper", Peer.BARE_NODE, Peer.BARE_QUEUE_ZOOKEEPER),
     POSTGRES("PostgreSQL", Peer.BARE_ADVISORY, Peer.BARE_ADVISORY),
     MARIADB("MariaDB", Peer.BARE_GET_LOCK, Peer.BARE_GET_LOCK),
-    /** Runs only the busy service, which has no floor. */
-    MYSQL("MySQL", Peer.MORTISE_ADVISORY_MYSQL, Peer.MORTISE_ADVISORY_MYSQL);
+    // These run only the busy service, which has no floor.
+    MYSQL("MySQL", Peer.MORTISE_ADVISORY_MYSQL, Peer.MORTISE_ADVISORY_MYSQL),
+    MONGODB("MongoDB", Peer.MORTISE_MONGODB, Peer.MORTISE_MONGODB);
 
     static final int REDLOCK_SERVERS = 5;
 
@@ -45,6 +46,7 @@ enum Tier {
             case POSTGRES -> new PostgresServers();
             case MARIADB -> new MariaDbServers(false);
             case MYSQL -> new MariaDbServers(true);
+            case MONGODB -> new MongoServers();
         };
         Servers servers = deployment == Deployment.NETWORK ? new RemoteServers(local) : local;
         if (this == REDLOCK) {
