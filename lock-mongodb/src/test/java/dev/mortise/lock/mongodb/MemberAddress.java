@@ -46,10 +46,13 @@ final class MemberAddress implements AutoCloseable {
             }
             int length = ByteBuffer.wrap(header).order(ByteOrder.LITTLE_ENDIAN).getInt();
             byte[] hello = from.getInputStream().readNBytes(length - 4);
-            Matcher member = MEMBER.matcher(new String(hello, ISO_8859_1));
+            String text = new String(hello, ISO_8859_1);
+            Matcher member = MEMBER.matcher(text);
             int source = member.find() ? Integer.parseInt(member.group(1)) : 0;
             BooleanSupplier open = () -> source == 0 || linked.test(source);
-            try (Socket to = new Socket(InetAddress.getLoopbackAddress(), source == 0 ? proxyPort : serverPort)) {
+            // A starting member also connects, without its name, to find its own address.
+            int target = text.contains("mongo-java-driver") ? proxyPort : serverPort;
+            try (Socket to = new Socket(InetAddress.getLoopbackAddress(), target)) {
                 to.getOutputStream()
                         .write(ByteBuffer.allocate(length)
                                 .put(header)
