@@ -130,7 +130,9 @@ public abstract class LockTck {
                 }
             }
             run.outcome().failures().forEach(each -> broken.put(each.rule().number(), each.message()));
-            String title = store.about().getOrDefault("store", store.getClass().getSimpleName());
+            Class<?> type = store.getClass();
+            String title =
+                    store.about().getOrDefault("store", type.isAnonymousClass() ? "Store" : type.getSimpleName());
             report(run, title, "broken/" + title.replaceAll("[^A-Za-z0-9]+", "-"), started, began);
         }
         return broken;

@@ -178,9 +178,10 @@ public final class FaultRules {
     // Rules 6.1 and 6.6: the declaration
 
     private void checkDeclaration(Set<StoreEvent> events) {
+        List<String> problems = new ArrayList<>();
         for (StoreEvent event : notTested.keySet()) {
             if (events.contains(event)) {
-                reportUntestable(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
+                problems.add(event + " is in Faults.impossible(), but one of its faults is in Faults.possible()");
             }
         }
         tries.merge(Rule.R6_1, CAUSED_BY_THE_KIT.size(), Integer::sum);
@@ -189,7 +190,7 @@ public final class FaultRules {
             if (!events.contains(event) && !notTested.containsKey(event)) {
                 List<Fault> own = new ArrayList<>(EnumSet.allOf(Fault.class));
                 own.removeIf(fault -> fault.event() != event);
-                reportUntestable(event + " is declared, but this test setup cannot inject any of its faults: "
+                problems.add(event + " is declared, but this test setup cannot inject any of its faults: "
                         + (store.faults().isEmpty()
                                 ? "Store.faults() is empty"
                                 : "Faults.possible() has none of " + own)
@@ -197,10 +198,10 @@ public final class FaultRules {
                         + " to Faults.possible() and implement it in Faults.begin(), or do not declare " + event);
             }
         }
-    }
-
-    private void reportUntestable(String what) {
-        found.putIfAbsent(Rule.R6_1, new Found("the declaration", new Finding(Rule.R6_1, what), new History()));
+        if (!problems.isEmpty()) {
+            Finding finding = new Finding(Rule.R6_1, String.join(". ", problems));
+            found.putIfAbsent(Rule.R6_1, new Found("the declaration", finding, new History()));
+        }
     }
 
     private boolean isShown(StoreEvent event) {
