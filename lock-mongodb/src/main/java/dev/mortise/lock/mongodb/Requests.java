@@ -91,13 +91,14 @@ final class Requests {
         return LockStoreException.transientFailure(
                 store,
                 tried,
-                "check that the primary can be reached, and that a majority of the members runs",
+                "check the address, replicaSet and call-timeout, and that a majority of the members runs",
                 true,
                 e);
     }
 
     static String brief(Exception e) {
-        String text = Claim.printable(String.valueOf(e.getMessage()));
+        String text = Claim.printable(String.valueOf(e.getMessage()))
+                .replaceFirst("^Timed out while waiting for a server .*?cluster state is", "found no primary in");
         return text.length() <= 2000 ? text : text.substring(0, 2000);
     }
 

@@ -36,7 +36,7 @@ class MongoProviderTest {
     void aServerThatIsDownFailsAsTransient() {
         String uri = "mongodb://u:hunter2@127.0.0.1:" + Ports.free();
         assertThatThrownBy(() -> LockClient.connect(uri, Map.of("call-timeout", "200ms")))
-                .hasMessageContaining("primary can be reached")
+                .hasMessageContainingAll("found no primary", "check the address")
                 .hasMessageNotContaining("hunter2")
                 .matches(e -> ((LockStoreException) e).isTransient());
     }
