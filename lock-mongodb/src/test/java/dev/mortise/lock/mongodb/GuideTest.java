@@ -6,9 +6,21 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.regex.Pattern;
+import javax.tools.ToolProvider;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class GuideTest {
+    @Test
+    void itsStoreCompiles(@TempDir Path folder) throws IOException {
+        String guide = Files.readString(Path.of("../lock-tck/README.md"));
+        String block = guide.substring(guide.lastIndexOf("package my;")).split("```", 2)[0];
+        Path source = Files.writeString(folder.resolve("MyBackendTest.java"), block);
+        assertThat(block).contains("MongoProvider");
+        assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, "-proc:none", source.toString()))
+                .isZero();
+    }
+
     @Test
     void theAuthorsGuideQuotesThisModule() throws IOException {
         StringBuilder sources = new StringBuilder();

@@ -53,10 +53,11 @@ class SpecTest {
         }
     }
 
-    /** The README's examples compile against a stub of the author's backend. */
+    /** The quick start and the reference compile against a stub of the author's backend. lock-mongodb checks the rest. */
     @Test
     void readmeCompiles(@TempDir Path folder) throws IOException {
-        String readme = Files.readString(Path.of("README.md"), StandardCharsets.UTF_8);
+        String readme = Files.readString(Path.of("README.md")).split("## The backend", 2)[0]
+                + Files.readString(Path.of("../docs/kit.md"));
         Map<String, String> classes = new TreeMap<>();
         Matcher block = Pattern.compile("```java\\n(.*?\\bclass (\\w+).*?)```", Pattern.DOTALL)
                 .matcher(readme);
