@@ -2,7 +2,10 @@ package dev.mortise.acceptance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.mongodb.ConnectionString;
+import com.mongodb.MongoClientSettings;
 import com.mongodb.client.MongoClient;
+import com.mongodb.client.MongoClients;
 import com.mongodb.client.MongoCollection;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.QuietLog;
@@ -10,6 +13,7 @@ import dev.mortise.lock.Slow;
 import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.spring.Locked;
 import java.net.UnknownHostException;
+import java.util.List;
 import java.util.stream.IntStream;
 import org.bson.Document;
 import org.junit.jupiter.api.Test;
@@ -17,6 +21,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.autoconfigure.mongo.MongoAutoConfiguration;
 import org.springframework.boot.autoconfigure.mongo.MongoClientSettingsBuilderCustomizer;
+import org.springframework.boot.autoconfigure.mongo.MongoConnectionDetails;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 
 /** Tests {@code mortise.mongo-database} with Boot's auto-configuration. */
@@ -73,12 +78,33 @@ class BootMongoTest {
 
     @Test
     void theImplicitLocalhostIsRefused() {
-        MongoClientSettingsBuilderCustomizer offline = settings -> settings.inetAddressResolver(host -> {
+        application
+                .withBean(MongoClientSettingsBuilderCustomizer.class, () -> BootMongoTest::offline)
+                .run(context -> assertThat(context).getFailure().hasMessageContaining("no property names"));
+    }
+
+    @Test
+    void aLocalhostThatTheApplicationChoseIsTried() {
+        ConnectionString localhost = new ConnectionString("mongodb://localhost:27017");
+        ApplicationContextRunner quick = application.withPropertyValues("mortise.options.call-timeout=200ms");
+        List.of(
+                        quick.withBean(
+                                MongoClient.class,
+                                () -> MongoClients.create(
+                                        offline(MongoClientSettings.builder().applyConnectionString(localhost))
+                                                .build())),
+                        quick.withBean(MongoClientSettingsBuilderCustomizer.class, () -> BootMongoTest::offline)
+                                .withBean(
+                                        "mongoConnectionDetails", MongoConnectionDetails.class, () -> () -> localhost))
+                .forEach(each -> each.run(
+                        context -> assertThat(context).getFailure().hasStackTraceContaining("found no primary")));
+    }
+
+    /** Keeps the client away from a server that may run on the default port. */
+    private static MongoClientSettings.Builder offline(MongoClientSettings.Builder settings) {
+        return settings.inetAddressResolver(host -> {
             throw new UnknownHostException(host);
         });
-        application
-                .withBean(MongoClientSettingsBuilderCustomizer.class, () -> offline)
-                .run(context -> assertThat(context).getFailure().hasMessageContaining("no property names"));
     }
 
     @Test

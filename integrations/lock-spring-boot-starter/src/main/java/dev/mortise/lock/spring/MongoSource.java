@@ -34,7 +34,9 @@ final class MongoSource implements StoreSource {
             NamedBeanHolder<MongoClient> client = beans.resolveNamedBean(MongoClient.class);
             // The locks are released before the client closes.
             beans.registerDependentBean(client.getBeanName(), beanName);
-            requireChosen(client.getBeanInstance(), environment);
+            if (isFromProperties(beans, client.getBeanName())) {
+                requireChosen(client.getBeanInstance(), environment);
+            }
             database = client.getBeanInstance().getDatabase(name);
         } catch (NoSuchBeanDefinitionException e) {
             throw new MortiseConfigurationException(
@@ -42,6 +44,14 @@ final class MongoSource implements StoreSource {
                     "Add spring-boot-starter-data-mongodb, mark one client @Primary, or set a mongodb:// URI instead.",
                     e);
         }
+    }
+
+    /** False for a service connection, or a bean of the application. Boot 3 and 4 use these names. */
+    private static boolean isFromProperties(ConfigurableListableBeanFactory beans, String client) {
+        String details = "mongoConnectionDetails";
+        return client.equals("mongo")
+                && beans.containsBean(details)
+                && beans.getBean(details).getClass().getSimpleName().equals("PropertiesMongoConnectionDetails");
     }
 
     /** Instances that fell back to Boot's default, localhost, would not exclude each other. */
