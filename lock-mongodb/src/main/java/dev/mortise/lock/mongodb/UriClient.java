@@ -93,8 +93,9 @@ final class UriClient implements Requests.Client {
             throw new IllegalArgumentException(
                     uri + ": " + (hide ? "check " + PROPERTIES.name() + " and the other options" : Requests.brief(e)));
         } catch (MongoException e) {
+            // When the client is replaced, this fails a call whose first attempt may have taken effect.
             throw LockStoreException.transientFailure(
-                    uri.toString(), "open: " + Requests.brief(e), "check the host's DNS records", false, e);
+                    uri.toString(), "open: " + Requests.brief(e), "check the host's DNS records", true, e);
         }
     }
 
