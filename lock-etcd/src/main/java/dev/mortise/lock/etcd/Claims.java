@@ -152,7 +152,8 @@ final class Claims {
      */
     void remove(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
         state.markOver();
-        if (state.isUnconfirmedHeir()) {
+        // The caller may have looked up the state before it was detached. Its keys then belong to the ticket.
+        if (state.isUnconfirmedHeir() || !state.equals(get(state.claim()))) {
             forget(state);
             return;
         }

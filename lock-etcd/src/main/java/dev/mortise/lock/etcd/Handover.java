@@ -63,11 +63,11 @@ final class Handover {
     }
 
     private void moveToOwnLease(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
+        if (state.markerExpires()) {
+            return; // An heir's create cannot succeed twice, because it deletes the key that it compares.
+        }
         // A delayed create could otherwise restore the key on the shared lease, and nothing would remove it.
         claims.settle(state, limit);
-        if (state.markerExpires()) {
-            return;
-        }
         long lease = requests.grant(state.lease().seconds()).await(limit).lease();
         if (!requests.txn(state.move(lease, lease)).await(limit).succeeded()) {
             throw ended();

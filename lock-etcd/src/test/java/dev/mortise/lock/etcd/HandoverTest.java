@@ -13,6 +13,7 @@ import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import io.etcd.jetcd.Client;
 import io.etcd.jetcd.api.TxnRequest;
@@ -20,8 +21,10 @@ import io.etcd.jetcd.op.Cmp;
 import io.grpc.Status;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
@@ -115,6 +118,64 @@ class HandoverTest extends InterceptedFixture {
 
         backend.close();
         assertThat(server.count(MARKERS)).isEqualTo(1);
+    }
+
+    /** A request that failed here would end the reservation. */
+    @Test
+    void detachingAnHeirWithADeadlineSendsNothingAfterAnUnansweredCreate() throws Exception {
+        AtomicReference<TxnRequest> delayed = new AtomicReference<>();
+        client.onNextWrite(request -> {
+            delayed.set(request);
+            return Intercepted.failure(Status.UNAVAILABLE);
+        });
+        Grant heir = adoptWithDeadline();
+
+        assertCost(0, 0, () -> backend.detached(heir));
+
+        assertThat(backend.release(heir.claim())).isTrue();
+        assertThat(client.real.txn(delayed.get()).join().succeeded()).isFalse();
+    }
+
+    @Test
+    void aRenewalInFlightLeavesATicketAlone() throws Exception {
+        Grant ticket = tryAcquire(backend, "a", LONG).orElseThrow();
+        client.once(request -> {
+            backend.detached(ticket);
+            return client.real.txn(request);
+        });
+
+        assertThat(backend.renew(List.of(ticket)).live()).isEmpty();
+
+        assertThat(backend.holder("a").map(Holder::token)).contains(ticket.token());
+    }
+
+    /** While the keeper removes an expired claim, its iterator already has the next one. */
+    @Test
+    void theKeeperLeavesTicketsAloneThatWereDetachedDuringItsPass() throws Exception {
+        List<Grant> tickets = new ArrayList<>();
+        for (int i = 0; i < 30; i++) {
+            tickets.add(tryAcquire(backend, "ticket" + i, LONG).orElseThrow());
+        }
+        assertThat(tryAcquire(backend, "expires", Duration.ofMinutes(1))).isPresent();
+        CountDownLatch passed = new CountDownLatch(1);
+        client.onNextWrite(request -> {
+            tickets.forEach(backend::detached);
+            // The sweep, which only reads, ends the pass.
+            client.onTxn = later -> {
+                if (later.getSuccess(0).hasRequestRange()) {
+                    passed.countDown();
+                }
+                return client.real.txn(later);
+            };
+            return client.real.txn(request);
+        });
+
+        clock.addAndGet(TimeUnit.MINUTES.toNanos(2));
+
+        await().until(() -> backend.claimCount() == 0);
+        clock.addAndGet(TimeUnit.MINUTES.toNanos(1));
+        assertThat(passed.await(30, TimeUnit.SECONDS)).isTrue();
+        assertThat(backend.holders("", 100)).hasSameSizeAs(tickets);
     }
 
     @Test
