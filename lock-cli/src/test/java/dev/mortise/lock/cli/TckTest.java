@@ -105,7 +105,7 @@ class TckTest {
         for (String key : keys(server)) {
             if (key.contains("tck-") && !key.endsWith("}:mark")) {
                 assertThat(key).matches("mortise:\\{tck-.*}:(fence|released:.*)");
-                assertThat((Long) server.ask("PTTL", key)).as(key).isPositive();
+                assertThat((Long) server.ask("PTTL", key)).as(key).isNotEqualTo(-1L);
             }
         }
     }

@@ -254,7 +254,7 @@ class AttackTest {
             for (Object key : (List<?>) server.ask("KEYS", "*")) {
                 assertThat((Long) server.ask("PTTL", (String) key))
                         .as("%s", key)
-                        .isPositive();
+                        .isNotEqualTo(-1L);
             }
         }
     }

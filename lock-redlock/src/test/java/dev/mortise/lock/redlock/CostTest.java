@@ -279,9 +279,11 @@ class CostTest {
         for (RedisServer server : five.servers) {
             for (Object key : (List<?>) server.ask("KEYS", "*")) {
                 if (!key.equals("mortise:redlock")) {
+                    // -1 means no expiry. A release that is still in flight can remove a listed key, which gives -2.
                     assertThat((Long) server.ask("TTL", (String) key))
                             .as(key.toString())
-                            .isBetween(0L, 86_400L);
+                            .isNotEqualTo(-1L)
+                            .isLessThanOrEqualTo(86_400L);
                 }
             }
         }
