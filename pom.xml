@@ -677,6 +677,8 @@
                 <configuration>
                   <compilerArgs combine.children="append">
                     <arg>${mortise.lint.main}</arg>
+                    <!-- A broken Javadoc link would otherwise fail only the release build. -->
+                    <arg>-Xdoclint:reference</arg>
                   </compilerArgs>
                 </configuration>
               </execution>

@@ -1,6 +1,7 @@
 package dev.mortise.lock.spring;
 
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockListener;
 import dev.mortise.lock.micrometer.LockMetrics;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;

@@ -8,7 +8,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Chapter 8: whether users of a {@link LockClient} still get their locks during routine operation. */
+/** Chapter 8: whether users of a {@code LockClient} still get their locks during routine operation. */
 public final class RoutineRules {
     public static final Set<String> NUMBERS = Stream.of(Rule.values())
             .filter(rule -> rule.scope == Rule.Scope.ROUTINE)
