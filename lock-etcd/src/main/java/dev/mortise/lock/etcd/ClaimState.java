@@ -275,12 +275,14 @@ final class ClaimState {
         releases++;
     }
 
-    /** Calls {@link #beginRelease} and returns true, unless the claim has ended. */
+    /** Returns false if the claim has ended. Otherwise the caller must call {@link #endRelease}. */
     synchronized boolean beginDetach(long now) {
         if (expireIfDue(now) || revoked) {
             return false;
         }
-        beginRelease();
+        // Keys that expire by themselves may be a reservation, so no cleanup may remove them.
+        over = !markerExpires;
+        releases++;
         return true;
     }
 

@@ -27,6 +27,7 @@ import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -89,8 +90,12 @@ class HandoverTest extends InterceptedFixture {
     }
 
     private Grant adoptWithDeadline() throws InterruptedException {
+        return adoptWithDeadline(backend);
+    }
+
+    private Grant adoptWithDeadline(LockBackend by) throws InterruptedException {
         String owner = Owners.tagged("test~" + "A".repeat(22), new Owners.Tag(Owners.State.IN_USE, "", Instant.now()));
-        return backend.adopt(heldElsewhere(LONG), Claim.of("a", owner, LONG)).orElseThrow();
+        return by.adopt(heldElsewhere(LONG), Claim.of("a", owner, LONG)).orElseThrow();
     }
 
     /** The end of the etcd lease stands for a crash, or for a paused leader's early revocation. */
@@ -134,6 +139,26 @@ class HandoverTest extends InterceptedFixture {
 
         assertThat(backend.release(heir.claim())).isTrue();
         assertThat(client.real.txn(delayed.get()).join().succeeded()).isFalse();
+    }
+
+    /** Closing reads the clock after it has looked up a claim, so the detach runs between that and the cleanup. */
+    @Test
+    void closingDuringTheDetachOfAnHeirWithADeadlineLeavesItsClaim() throws Exception {
+        ThreadLocal<Runnable> onClockRead = ThreadLocal.withInitial(() -> () -> {});
+        LongSupplier ticker = () -> {
+            Runnable action = onClockRead.get();
+            onClockRead.remove();
+            action.run();
+            return 0;
+        };
+        Grant heir;
+        try (LockBackend closing = connect(ticker).backend) {
+            heir = adoptWithDeadline(closing);
+            onClockRead.set(
+                    () -> assertThatThrownBy(() -> closing.detached(heir)).hasMessageContaining("closed"));
+        }
+
+        assertThat(backend.holder("a").map(Holder::token)).contains(heir.token());
     }
 
     @Test

@@ -5,6 +5,7 @@ import dev.mortise.lock.spi.BackendContext;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongSupplier;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -38,8 +39,12 @@ abstract class InterceptedFixture {
     }
 
     final Intercepted connect() {
+        return connect(clock::get);
+    }
+
+    final Intercepted connect(LongSupplier ticker) {
         return new Intercepted(
                 List.of(new Connections.Address("127.0.0.1", server.port())),
-                BackendContext.of(clock::get, Duration.ofSeconds(3)));
+                BackendContext.of(ticker, Duration.ofSeconds(3)));
     }
 }
