@@ -15,7 +15,8 @@ public final class Signals {
     /** Implements {@link dev.mortise.lock.tck.Faults#signal}. */
     public static void send(String name, long pid) {
         try {
-            int code = new ProcessBuilder("kill", "-s", name, String.valueOf(pid))
+            // Every shell has kill built in, but not every system has the program.
+            int code = new ProcessBuilder("sh", "-c", "kill -s \"$0\" \"$1\"", name, String.valueOf(pid))
                     .redirectErrorStream(true)
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                     .start()
