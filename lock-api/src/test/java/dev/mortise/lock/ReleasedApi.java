@@ -13,7 +13,7 @@ import java.util.Set;
  * Compares a module's public API with {@code released-api.txt}, a copy of the latest release's {@code public-api.txt},
  * which includes that of earlier releases. The copy lets the check run without git history.
  */
-final class ReleasedApi {
+public final class ReleasedApi {
     private ReleasedApi() {}
 
     static void assertKept(Path module, List<String> current) throws IOException {
@@ -23,7 +23,7 @@ final class ReleasedApi {
     }
 
     /** Both arguments are in the format of {@link PublicApi}. */
-    static List<String> breaks(List<String> released, List<String> current) {
+    public static List<String> breaks(List<String> released, List<String> current) {
         Set<String> before = PublicApi.withOwners(released);
         Set<String> after = PublicApi.withOwners(current);
         List<String> breaks = new ArrayList<>();

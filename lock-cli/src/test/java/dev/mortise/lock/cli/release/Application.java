@@ -40,6 +40,7 @@ final class Application {
     private final List<Connection> transactions = new ArrayList<>();
     private final String uri;
     private final Properties login = new Properties();
+    private Commands recipes;
 
     private Application(LockClient locks, String uri, Map<String, String> options) {
         this.locks = locks;
@@ -102,8 +103,23 @@ final class Application {
             case "fence" -> fence(name, Long.parseLong(words[2]));
             case "begin" -> lockInTransaction(name);
             case "commit" -> commit();
-            default -> throw new IllegalArgumentException("unknown command " + words[0]);
+            default -> recipes().execute(locks, name, words);
         };
+    }
+
+    /** Commands that do not compile against every release. */
+    interface Commands {
+        Object execute(LockClient locks, String name, String[] words) throws InterruptedException;
+    }
+
+    private Commands recipes() throws ReflectiveOperationException {
+        if (recipes == null) {
+            recipes = Class.forName(getClass().getPackageName() + ".RecipeCommands")
+                    .asSubclass(Commands.class)
+                    .getDeclaredConstructor()
+                    .newInstance();
+        }
+        return recipes;
     }
 
     private String keep(Optional<Lease> lease) {

@@ -2,11 +2,14 @@ package dev.mortise.lock.cli.release;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.ReleasedApi;
+import dev.mortise.lock.TestTier;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.H2Server;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.redis.RedisCluster;
 import dev.mortise.lock.redis.RedisSentinels;
 import dev.mortise.lock.redis.RedisServer;
@@ -26,26 +29,20 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each release and the current build share each store, as they do during a rolling upgrade or a rollback. */
-@Slow("compatibility with the releases")
-@EnabledIfSystemProperty(
-        named = "mortise.thorough",
-        matches = "true",
-        disabledReason = "builds the releases; run ./verify --thorough lock-cli")
+@RealTime
 @ParameterizedClass
-@ValueSource(strings = {MixedReleaseTest.FIRST, MixedReleaseTest.LATEST})
+@MethodSource("releases")
 class MixedReleaseTest {
-    static final String FIRST = "b0ef2bb";
-    static final String LATEST = "da8d26c";
+    /** Oldest first. */
+    private static final List<String> RELEASES = List.of("b0ef2bb", "da8d26c", "92c31e61");
 
     enum Kind {
         SQLITE,
@@ -61,8 +58,19 @@ class MixedReleaseTest {
         REDIS_CLUSTER,
         REDLOCK,
         ETCD,
-        ZOOKEEPER
+        ZOOKEEPER,
+        MONGODB
     }
+
+    /** One store for each module and each SQL strategy. */
+    private static final Set<Kind> IN_CI = EnumSet.of(
+            Kind.POSTGRES_ADVISORY,
+            Kind.MARIADB_TABLE,
+            Kind.REDIS,
+            Kind.REDLOCK,
+            Kind.ETCD,
+            Kind.ZOOKEEPER,
+            Kind.MONGODB);
 
     private static final Set<Kind> NEVER_TICKETS = EnumSet.of(Kind.REDLOCK, Kind.ZOOKEEPER);
 
@@ -73,7 +81,8 @@ class MixedReleaseTest {
     private static Path buildFolder;
 
     private static ReleasedBuild build;
-    private static boolean latest;
+    private static boolean sinceSecond;
+    private static boolean sinceThird;
 
     @Parameter
     private String release;
@@ -86,12 +95,22 @@ class MixedReleaseTest {
     @BeforeParameterizedClassInvocation
     static void buildTheRelease(String release) throws Exception {
         build = ReleasedBuild.in(buildFolder.resolve(release), release);
-        latest = release.equals(LATEST);
+        sinceSecond = RELEASES.indexOf(release) >= 1;
+        sinceThird = RELEASES.indexOf(release) >= 2;
+        if (sinceThird) {
+            build.compile(RecipeCommands.class);
+        }
     }
 
-    /** The first release has no MySQL. */
+    static Stream<String> releases() {
+        return RELEASES.stream().skip(TestTier.THOROUGH.isIncluded() ? 0 : RELEASES.size() - 1);
+    }
+
     static Stream<Kind> kinds() {
-        return Stream.of(Kind.values()).filter(kind -> latest || !kind.name().startsWith("MYSQL"));
+        return Stream.of(Kind.values())
+                .filter(kind -> sinceSecond || !kind.name().startsWith("MYSQL"))
+                .filter(kind -> sinceThird || kind != Kind.MONGODB)
+                .filter(kind -> TestTier.MODULE.isIncluded() || IN_CI.contains(kind));
     }
 
     @AfterEach
@@ -107,13 +126,13 @@ class MixedReleaseTest {
         try (Stream<Path> files = Files.walk(build.sources(), 3)) {
             released = files.filter(file -> file.endsWith("public-api.txt")).toList();
         }
-        assertThat(released).hasSize(latest ? 11 : 7);
+        assertThat(released).hasSize(sinceThird ? 12 : sinceSecond ? 11 : 7);
         for (Path file : released) {
             Path baseline =
                     Path.of("..").resolve(build.sources().relativize(file)).resolveSibling("released-api.txt");
-            assertThat(Files.readAllLines(baseline))
+            assertThat(ReleasedApi.breaks(Files.readAllLines(file), Files.readAllLines(baseline)))
                     .as("%s against %s", baseline, release)
-                    .containsAll(Files.readAllLines(file));
+                    .isEmpty();
         }
     }
 
@@ -121,7 +140,7 @@ class MixedReleaseTest {
     @MethodSource("kinds")
     void bothReleasesShareAStore(Kind kind) throws Exception {
         List<String> store = start(kind);
-        boolean tickets = !NEVER_TICKETS.contains(kind) && (latest || !LATER_TICKETS.contains(kind));
+        boolean tickets = !NEVER_TICKETS.contains(kind) && (sinceSecond || !LATER_TICKETS.contains(kind));
         boolean database = store.get(0).startsWith("jdbc:");
         if (database && kind != Kind.SQLITE) {
             createReleasedTables(store.get(0));
@@ -131,6 +150,7 @@ class MixedReleaseTest {
         long stored;
         long detached = 0;
         String ticket = "";
+        String reservation = "";
         try (ApplicationProcess old =
                 released(kind == Kind.REDLOCK ? List.of(store.get(0), "initialise=true") : store)) {
             assertThat(Path.of(old.call("library"))).startsWith(build.sources());
@@ -139,12 +159,16 @@ class MixedReleaseTest {
             if (database) {
                 assertThat(old.call("fence resource 100")).isEqualTo("accepted");
             }
-            if (latest) {
+            if (sinceSecond) {
                 assertThat(old.call("slot job 1000")).isEqualTo("true");
             }
             if (tickets) {
-                detached = old.number(latest ? "reserve cart" : "acquire cart");
+                detached = old.number(sinceSecond ? "reserve cart" : "acquire cart");
                 ticket = old.call("detach cart");
+            }
+            if (tickets && sinceThird) {
+                reservation = old.call("offer trip");
+                assertThat(old.call("once old-event")).isEqualTo("RAN");
             }
         }
 
@@ -165,11 +189,27 @@ class MixedReleaseTest {
                 } else if (!NEVER_TICKETS.contains(kind)) {
                     waitsThroughAHandover(old, current);
                 }
-                if (latest) {
+                if (sinceSecond) {
                     shareAJob(old, current);
                 }
                 if (tickets) {
                     respectsNewOwnerIds(old, current);
+                }
+                if (tickets && sinceThird) {
+                    assertThat(current.call("complete " + reservation)).isEqualTo("DONE");
+                    assertThat(current.call("once old-event")).isEqualTo("ALREADY_DONE");
+                    assertThat(current.call("once new-event")).isEqualTo("RAN");
+                    assertThat(old.call("once new-event")).isEqualTo("ALREADY_DONE");
+                }
+                if (sinceThird) {
+                    for (MixedRecipes recipes :
+                            List.of(new MixedRecipes(old, current), new MixedRecipes(current, old))) {
+                        recipes.sharePermits();
+                        recipes.shareASharedLock();
+                        if (tickets) {
+                            recipes.shareReservations();
+                        }
+                    }
                 }
                 excludes(old, current);
                 excludes(current, old);
@@ -212,7 +252,7 @@ class MixedReleaseTest {
         assertThat(current.call("break broken")).startsWith("Optional[PT");
         assertThat(old.call("try booked 0")).isEqualTo("refused");
         for (String name : List.of("fixed", "broken")) {
-            if (latest) {
+            if (sinceSecond) {
                 assertThat(old.call("break " + name)).startsWith("Optional[PT");
             }
             assertThat(old.call("try " + name + " 0")).as(name).isEqualTo("refused");
@@ -297,6 +337,7 @@ class MixedReleaseTest {
                 List.of(own(new RedisSentinels(1, null, null)).uri().orElseThrow());
             case REDIS_CLUSTER -> List.of(own(new RedisCluster()).uri().orElseThrow());
             case REDLOCK -> List.of("redlock://" + redis() + "," + redis() + "," + redis());
+            case MONGODB -> List.of(own(MongoServer.primary()).uri());
             case ETCD -> List.of("etcd://127.0.0.1:" + own(new EtcdServer()).port());
             case ZOOKEEPER ->
                 List.of("zookeeper://" + own(new ZooKeeperServer()).connectString() + "/app");

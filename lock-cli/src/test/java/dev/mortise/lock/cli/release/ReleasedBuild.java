@@ -37,17 +37,22 @@ final class ReleasedBuild {
                 "-am",
                 "-Dmortise.quick",
                 "package");
-        Path source = Path.of("src/test/java", Application.class.getName().replace('.', '/') + ".java");
-        build.run(
+        build.compile(Application.class);
+        return build;
+    }
+
+    /** Compiles a class of the application against the release. */
+    void compile(Class<?> type) throws IOException, InterruptedException {
+        Path source = Path.of("src/test/java", type.getName().replace('.', '/') + ".java");
+        run(
                 "the application may use released API only",
                 jdkTool("javac"),
                 "-proc:none",
                 "-cp",
-                build.releasedClassPath(),
+                releasedClassPath(),
                 "-d",
                 "application",
                 source.toAbsolutePath().toString());
-        return build;
     }
 
     static String jdkTool(String name) {

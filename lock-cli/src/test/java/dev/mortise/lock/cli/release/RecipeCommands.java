@@ -1,0 +1,46 @@
+package dev.mortise.lock.cli.release;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Reservation;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/** The commands of {@link Application} that need the third release or a later one. */
+final class RecipeCommands implements Application.Commands {
+    private static final Duration LONG = Duration.ofMinutes(10);
+
+    private final List<Lease> held = new ArrayList<>();
+
+    @Override
+    public Object execute(LockClient locks, String name, String[] words) throws InterruptedException {
+        return switch (words[0]) {
+            case "offer" ->
+                locks.all(name + 1, name + 2)
+                        .tryReserve(LONG)
+                        .map(Reservation::id)
+                        .orElse("refused");
+            case "remains" -> locks.reservation(words[1]).remaining().isPresent();
+            case "extend" -> locks.reservation(words[1]).extend(LONG.multipliedBy(2));
+            case "complete" -> locks.reservation(words[1]).complete(leases -> {});
+            case "cancel" -> locks.reservation(words[1]).cancel();
+            case "once" -> locks.once(name, LONG).run(lease -> {});
+            case "permit" -> keep(locks.permits(name, 2).tryAcquire(patience(words)));
+            case "read" -> keep(locks.shared(name).tryAcquireRead(patience(words)));
+            case "write" -> keep(locks.shared(name).tryAcquireWrite(patience(words)));
+            case "leave" -> held.remove(0).release();
+            default -> throw new IllegalArgumentException("unknown command " + words[0]);
+        };
+    }
+
+    private static Duration patience(String[] words) {
+        return words.length > 2 ? Duration.ofMillis(Long.parseLong(words[2])) : LONG;
+    }
+
+    private String keep(Optional<Lease> lease) {
+        lease.ifPresent(held::add);
+        return lease.map(granted -> String.valueOf(granted.token())).orElse("refused");
+    }
+}
