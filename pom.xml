@@ -28,7 +28,6 @@
     <module>lock-zookeeper</module>
     <module>lock-redlock</module>
     <module>lock-mongodb</module>
-    <module>examples/hazelcast</module>
     <module>lock-cli</module>
     <module>examples/programs</module>
     <module>examples/existing-lock</module>
@@ -44,8 +43,13 @@
     <maven.compiler.release>17</maven.compiler.release>
     <!-- The limit on test JVMs for the whole build, which tests one module at a time. More cause timeouts on two cores. -->
     <mortise.forks>3</mortise.forks>
+    <!-- The first tier. The profiles only-one-module, faults and thorough are the others; see CONTRIBUTING.md. -->
+    <mortise.tier>first</mortise.tier>
+    <excludedGroups>real-time,slow,thorough</excludedGroups>
+    <maven.test.redirectTestOutputToFile>true</maven.test.redirectTestOutputToFile>
+    <mortise.tck.skip-load>false</mortise.tck.skip-load>
     <!-- Generated cases per run of the kit. The thorough profile has the kit's full counts. -->
-    <mortise.tck.scenarios>40</mortise.tck.scenarios>
+    <mortise.tck.scenarios>10</mortise.tck.scenarios>
     <mortise.tck.schedules>3</mortise.tck.schedules>
     <mortise.tck.idle>0</mortise.tck.idle>
     <mortise.simulation.scale>1</mortise.simulation.scale>
@@ -72,10 +76,6 @@
     <micrometer.version>1.15.12</micrometer.version>
     <shedlock.version>7.9.0</shedlock.version>
 
-    <mortise.lint.fork>true</mortise.lint.fork>
-    <mortise.lint.main>-Xplugin:ErrorProne -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=dev.mortise -XepOpt:NullAway:JSpecifyMode=true</mortise.lint.main>
-    <!-- Tests get only the error checks, because the warnings take as long as the compilation. -->
-    <mortise.lint.test>-Xplugin:ErrorProne -XepDisableAllWarnings -Xep:NullAway:OFF</mortise.lint.test>
     <!-- Lint categories that JDK 17 does not know, and would reject. -->
     <lint.since-21/>
 
@@ -508,6 +508,8 @@
             <!-- A hung test fails the build after this time. -->
             <forkedProcessTimeoutInSeconds>2400</forkedProcessTimeoutInSeconds>
             <systemPropertyVariables>
+              <mortise.tier>${mortise.tier}</mortise.tier>
+              <mortise.tck.skip-load>${mortise.tck.skip-load}</mortise.tck.skip-load>
               <mortise.tck.scenarios>${mortise.tck.scenarios}</mortise.tck.scenarios>
               <mortise.tck.schedules>${mortise.tck.schedules}</mortise.tck.schedules>
               <mortise.tck.idle>${mortise.tck.idle}</mortise.tck.idle>
@@ -634,13 +636,109 @@
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-compiler-plugin</artifactId>
             <configuration>
-              <!-- Error Prone reads javac's internals. A forked compiler gets the JVM options for that without changing Maven's. -->
-              <fork>${mortise.lint.fork}</fork>
-              <executable>${java.home}/bin/javac</executable>
               <compilerArgs combine.children="append">
                 <!-- -try is off because a try body often does not name its lease, and -serial because exceptions are not serialized. -->
                 <arg>-Xlint:all,-classfile,-exports,-options,-processing,-requires-automatic,-requires-transitive-automatic,-serial,-try${lint.since-21}</arg>
                 <arg>-Werror</arg>
+              </compilerArgs>
+            </configuration>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-clean-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- ConformanceTest and ./verify must see the results of this run only. -->
+                <id>old-results</id>
+                <phase>initialize</phase>
+                <goals>
+                  <goal>clean</goal>
+                </goals>
+                <configuration>
+                  <excludeDefaultDirectories>true</excludeDefaultDirectories>
+                  <filesets>
+                    <fileset>
+                      <directory>${project.build.directory}</directory>
+                      <includes>
+                        <include>lock-tck/*.json</include>
+                        <include>surefire-reports/*-output.txt</include>
+                      </includes>
+                    </fileset>
+                  </filesets>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- The build of ./mortise: no tests, no checks and few downloads. It has its own output folder, because Maven
+           would not check classes that it finds already compiled. -->
+      <id>quick</id>
+      <activation>
+        <property>
+          <name>mortise.quick</name>
+        </property>
+      </activation>
+      <properties>
+        <maven.test.skip>true</maven.test.skip>
+      </properties>
+      <build>
+        <directory>target/quick</directory>
+      </build>
+    </profile>
+    <profile>
+      <!-- Spotless, Error Prone and NullAway, which take longer than the compilation. -->
+      <id>lint</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>com.diffplug.spotless</groupId>
+            <artifactId>spotless-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>format</id>
+                <phase>validate</phase>
+                <goals>
+                  <goal>check</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-clean-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- Maven does not recompile unchanged sources, so it would not lint what another build has compiled. -->
+                <id>recompile</id>
+                <phase>initialize</phase>
+                <goals>
+                  <goal>clean</goal>
+                </goals>
+                <configuration>
+                  <excludeDefaultDirectories>true</excludeDefaultDirectories>
+                  <filesets>
+                    <fileset>
+                      <directory>${project.build.directory}</directory>
+                      <includes>
+                        <include>maven-status/**/inputFiles.lst</include>
+                      </includes>
+                    </fileset>
+                  </filesets>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <configuration>
+              <!-- Error Prone reads javac's internals. A forked compiler gets the JVM options for that without changing Maven's. -->
+              <fork>true</fork>
+              <executable>${java.home}/bin/javac</executable>
+              <compilerArgs combine.children="append">
                 <arg>-XDcompilePolicy=simple</arg>
                 <arg>--should-stop=ifError=FLOW</arg>
                 <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
@@ -676,7 +774,7 @@
                 <id>default-compile</id>
                 <configuration>
                   <compilerArgs combine.children="append">
-                    <arg>${mortise.lint.main}</arg>
+                    <arg>-Xplugin:ErrorProne -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=dev.mortise -XepOpt:NullAway:JSpecifyMode=true</arg>
                     <!-- A broken Javadoc link would otherwise fail only the release build. -->
                     <arg>-Xdoclint:reference</arg>
                   </compilerArgs>
@@ -686,22 +784,10 @@
                 <id>default-testCompile</id>
                 <configuration>
                   <compilerArgs combine.children="append">
-                    <arg>${mortise.lint.test}</arg>
+                    <!-- Tests get only the error checks, because the warnings take as long as the compilation. -->
+                    <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -Xep:NullAway:OFF</arg>
                   </compilerArgs>
                 </configuration>
-              </execution>
-            </executions>
-          </plugin>
-          <plugin>
-            <groupId>com.diffplug.spotless</groupId>
-            <artifactId>spotless-maven-plugin</artifactId>
-            <executions>
-              <execution>
-                <id>format</id>
-                <phase>validate</phase>
-                <goals>
-                  <goal>check</goal>
-                </goals>
               </execution>
             </executions>
           </plugin>
@@ -709,52 +795,54 @@
       </build>
     </profile>
     <profile>
-      <!-- The build of ./mortise: no tests, no checks and few downloads. It has its own output folder, because Maven
-           would not lint classes that it finds already compiled. -->
-      <id>quick</id>
-      <activation>
-        <property>
-          <name>mortise.quick</name>
-        </property>
-      </activation>
-      <properties>
-        <maven.test.skip>true</maven.test.skip>
-      </properties>
-      <build>
-        <directory>target/quick</directory>
-      </build>
-    </profile>
-    <profile>
-      <!-- Plain ./verify leaves out Error Prone and NullAway, which take most of the compilation time. -->
-      <id>no-lint</id>
-      <properties>
-        <mortise.lint.fork>false</mortise.lint.fork>
-        <mortise.lint.main/>
-        <mortise.lint.test/>
-      </properties>
-    </profile>
-    <profile>
-      <!-- `./verify lock-jdbc` passes `-Dmortise.only=lock-jdbc`. Other modules are built but not tested. -->
+      <!-- `-Dmortise.only=lock-jdbc` tests that module alone. The next two profiles override this one's tier. -->
       <id>only-one-module</id>
       <activation>
         <property>
           <name>mortise.only</name>
         </property>
       </activation>
+      <modules>
+        <module>examples/hazelcast</module>
+      </modules>
       <properties>
+        <mortise.tier>module</mortise.tier>
+        <excludedGroups>thorough</excludedGroups>
+        <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
+        <mortise.tck.scenarios>40</mortise.tck.scenarios>
         <skipTests>true</skipTests>
         <mortise.simulation.scale>4</mortise.simulation.scale>
       </properties>
     </profile>
     <profile>
-      <!-- Full scenario counts. Tests that read this property also run more rounds. -->
+      <!-- The tier of CI. -->
+      <id>faults</id>
+      <modules>
+        <module>examples/hazelcast</module>
+      </modules>
+      <properties>
+        <mortise.tier>faults</mortise.tier>
+        <excludedGroups>slow,thorough</excludedGroups>
+        <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
+        <mortise.tck.scenarios>40</mortise.tck.scenarios>
+        <mortise.tck.skip-load>true</mortise.tck.skip-load>
+      </properties>
+    </profile>
+    <profile>
+      <!-- All tests, with full scenario counts and more rounds. -->
       <id>thorough</id>
       <activation>
         <property>
           <name>mortise.thorough</name>
         </property>
       </activation>
+      <modules>
+        <module>examples/hazelcast</module>
+      </modules>
       <properties>
+        <mortise.tier>thorough</mortise.tier>
+        <excludedGroups/>
+        <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
         <mortise.tck.scenarios>120</mortise.tck.scenarios>
         <mortise.tck.schedules>12</mortise.tck.schedules>
         <mortise.tck.idle>65</mortise.tck.idle>

@@ -65,6 +65,7 @@
             <configuration>
               <includes>
                 <include>dev/mortise/lock/tck/testing/**</include>
+                <include>META-INF/services/org.junit.*</include>
               </includes>
             </configuration>
           </execution>
@@ -86,6 +87,11 @@
           <groupId>dev.mortise</groupId>
           <artifactId>lock-api</artifactId>
           <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>org.junit.platform</groupId>
+          <artifactId>junit-platform-launcher</artifactId>
           <scope>test</scope>
         </dependency>
       </dependencies>

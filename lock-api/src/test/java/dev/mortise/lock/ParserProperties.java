@@ -59,6 +59,10 @@ class ParserProperties {
     }
 
     private static Arbitrary<String> repeated(int length, String... parts) {
+        if (!TestTier.FAULTS.isIncluded()) {
+            // jqwik tries each of so few values once.
+            return Arbitraries.of(parts).map(part -> part.repeat(length / part.length()));
+        }
         Arbitrary<String> some =
                 Arbitraries.of(parts).list().ofMinSize(1).ofMaxSize(2).map(all -> String.join("", all));
         return some.flatMap(start -> some.map(part -> start + part.repeat(length / part.length()) + start));

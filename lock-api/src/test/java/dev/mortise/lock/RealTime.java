@@ -8,8 +8,8 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Moves a test from plain {@code ./verify} to {@code ./verify --faults}. It is for tests that inject a store fault, start
- * client processes or wait for a real clock.
+ * Leaves a test out of the first tier; CI runs it. It is for tests that inject a store fault, start client processes,
+ * wait for a real clock, or need a further server or deployment.
  */
 @Tag("real-time")
 @net.jqwik.api.Tag("real-time")

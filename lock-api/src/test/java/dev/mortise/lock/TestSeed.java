@@ -16,7 +16,7 @@ import net.jqwik.api.lifecycle.PropertyLifecycleContext;
 public final class TestSeed {
     private static final long SEED = Long.getLong(
             "mortise.seed",
-            Boolean.getBoolean("mortise.thorough") ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1);
+            TestTier.THOROUGH.isIncluded() ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1);
 
     static {
         System.out.println("Test seed: -Dmortise.seed=" + SEED);

@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Slow;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,18 +14,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A fat jar with each Boot line's own dependency versions works on each backend. */
-@Slow("builds ten applications")
-@EnabledIfSystemProperty(
-        named = "mortise.thorough",
-        matches = "true",
-        disabledReason = "builds ten applications; run ./verify --thorough integrations/acceptance")
+@Tag("thorough")
 class BootLinesTest {
     private static final Duration LEASE = Duration.ofSeconds(6);
     private static final Duration PATIENCE = Duration.ofSeconds(90);

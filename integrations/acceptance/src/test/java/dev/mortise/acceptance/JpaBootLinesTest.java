@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -14,9 +13,9 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.AfterParameterizedClassInvocation;
 import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
@@ -25,11 +24,7 @@ import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.FieldSource;
 
 /** A JPA application on each Boot line's defaults, with that line's Hibernate, HikariCP, retries and Actuator. */
-@Slow("builds two applications")
-@EnabledIfSystemProperty(
-        named = "mortise.thorough",
-        matches = "true",
-        disabledReason = "builds two applications; run ./verify --thorough integrations/acceptance")
+@Tag("thorough")
 @ParameterizedClass(name = "Boot {0}")
 @FieldSource("dev.mortise.acceptance.OutsideBuild#BOOT_VERSIONS")
 class JpaBootLinesTest {

@@ -2,7 +2,6 @@ package dev.mortise.acceptance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Slow;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -10,8 +9,8 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -20,11 +19,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Tests what a user gets by installing a clone of the last commit and following the README and
  * {@code docs/packages.md}.
  */
-@Slow("installs a clone")
-@EnabledIfSystemProperty(
-        named = "mortise.thorough",
-        matches = "true",
-        disabledReason = "installs a clone; run ./verify --thorough integrations/acceptance")
+@Tag("thorough")
 class PackagesTest {
     private static final String JAVA =
             Path.of(System.getProperty("java.home"), "bin", "java").toString();

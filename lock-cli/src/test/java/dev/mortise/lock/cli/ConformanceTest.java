@@ -13,20 +13,24 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Compares the conformance table with the kit's reports. The store modules are tested before this one. */
 class ConformanceTest {
     /** Each run checks its own row; this finds rows that no run supports. */
     @Test
-    @Tag("both-tiers")
     void everyRowHasAMatchingReport() throws IOException {
         List<Row> rows = ConformanceTable.rows();
         List<String> modules = rows.stream().map(Row::module).distinct().toList();
         assertThat(modules)
                 .containsExactlyInAnyOrder(
-                        "lock-redis", "lock-redlock", "lock-jdbc", "lock-etcd", "lock-zookeeper", "lock-mongodb");
+                        "lock-redis",
+                        "lock-redlock",
+                        "lock-jdbc",
+                        "lock-etcd",
+                        "lock-zookeeper",
+                        "lock-mongodb",
+                        "lock-tck");
         List<Row> reported = new ArrayList<>();
         for (String module : modules) {
             Path folder = Path.of("..", module, "target", "lock-tck");
@@ -38,13 +42,10 @@ class ConformanceTest {
                 }
             }
         }
-        if (Boolean.getBoolean("mortise.all-modules")) {
-            boolean thorough = Boolean.getBoolean("mortise.thorough");
+        if (System.getProperty("mortise.only") == null) {
             assertThat(reported)
-                    .containsAll(rows.stream()
-                            .filter(row -> thorough
-                                    || !(row.usesOwnClient() || row.store().matches("(MySQL|MongoDB).*")))
-                            .toList());
+                    .containsExactlyInAnyOrderElementsOf(
+                            rows.stream().filter(row -> !row.runsShort()).toList());
         }
     }
 
@@ -58,7 +59,7 @@ class ConformanceTest {
 
     @Test
     void onlyListedSkipsPass() {
-        Row row = new Row("store", "module", 1, List.of("7.1"), List.of());
+        Row row = new Row("store", "module", "test", 1, List.of("7.1"), List.of());
         row.check(report("1.1", "7.1", 40));
         assertThatThrownBy(() -> row.check(report("7.1", "1.1", 40)))
                 .hasMessageContainingAll("skipped rules", "1.1", "too slow");
@@ -66,7 +67,7 @@ class ConformanceTest {
 
     @Test
     void runWithoutGeneratedScenariosFails() {
-        Row row = new Row("store", "module", 1, List.of("7.1"), List.of());
+        Row row = new Row("store", "module", "test", 1, List.of("7.1"), List.of());
         assertThatThrownBy(() -> row.check(report("1.1", "7.1", 0))).hasMessageContaining("generated scenarios");
     }
 
@@ -75,8 +76,8 @@ class ConformanceTest {
         JsonObject known = JsonParser.parseString(
                         report("1.1", "8.5", 40).toString().replace("skipped", "known"))
                 .getAsJsonObject();
-        new Row("store", "module", 1, List.of(), List.of("8.5")).check(known);
-        assertThatThrownBy(() -> new Row("store", "module", 1, List.of(), List.of()).check(known))
+        new Row("store", "module", "test", 1, List.of(), List.of("8.5")).check(known);
+        assertThatThrownBy(() -> new Row("store", "module", "test", 1, List.of(), List.of()).check(known))
                 .hasMessageContaining("known failures");
     }
 }

@@ -24,7 +24,7 @@ class DatabaseCommandsTest extends CommandTest {
     }
 
     @Test
-    @Slow("CI installs no MySQL")
+    @Slow("a second run of the kit on this store")
     void theCommandsWorkOnMySql() throws Exception {
         try (MariaDbServer server = MariaDbServer.mySql(Map.of())) {
             // On a busy machine, a new JVM's first TLS handshake can take the whole default call timeout.

@@ -3,8 +3,6 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
-import static org.junit.jupiter.api.Assumptions.assumeFalse;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
@@ -40,7 +38,9 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.AfterParameterizedClassInvocation;
 import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
@@ -84,7 +84,6 @@ class RecipesOnStoresTest {
 
     @BeforeParameterizedClassInvocation
     static void start(String kind, @TempDir Path folder) {
-        assumeFalse(kind.equals("mongodb") && Boolean.getBoolean("mortise.skip-mongodb"), "see ./verify lock-cli");
         uri = switch (kind) {
             case "mongodb" -> own(MongoServer.primary()).uri();
             case "redis" -> "redis://127.0.0.1:" + own(new RedisServer()).port();
@@ -290,10 +289,15 @@ class RecipesOnStoresTest {
                 .containsOnly(true);
     }
 
-    @Test
+    @TestFactory
     @Slow("reserves and sells 20,000 seats")
-    void flashSale() throws Exception {
-        assumeTrue(List.of("redis", "postgresql", "etcd").contains(kind));
+    Stream<DynamicTest> flashSale() {
+        return Stream.of("redis", "postgresql", "etcd")
+                .filter(kind::equals)
+                .map(store -> DynamicTest.dynamicTest(store, this::sellEverySeat));
+    }
+
+    private void sellEverySeat() throws Exception {
         int seats = 20_000;
         int buyers = 16;
         long start = System.nanoTime();

@@ -9,6 +9,6 @@ import dev.mortise.lock.tck.testing.StoreTck;
 class EtcdClusterTckTest extends StoreTck {
     @Override
     protected Store store() {
-        return SHORT_RUN ? new EtcdStore() : EtcdStore.three();
+        return isShortRun() ? new EtcdStore() : EtcdStore.three();
     }
 }

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -10,11 +10,15 @@ import io.etcd.jetcd.Client;
 import java.util.function.Consumer;
 
 /** Runs the kit on {@link EtcdLocks#over}. */
-@Slow("a second run of the whole kit on this store")
+@RealTime
 class EtcdOverJetcdTckTest extends StoreTck {
     @Override
     protected Store store() {
-        return new OwnClientStore<>(EtcdStore.three(), "jetcd", EtcdStore.CALL_TIMEOUT, EtcdOverJetcdTckTest::connect);
+        return new OwnClientStore<>(
+                isShortRun() ? new EtcdStore() : EtcdStore.three(),
+                "jetcd",
+                EtcdStore.CALL_TIMEOUT,
+                EtcdOverJetcdTckTest::connect);
     }
 
     private static LockBackend connect(EtcdStore store, BackendContext context, Consumer<Runnable> onClose) {

@@ -3,7 +3,6 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
-import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import dev.mortise.lock.jdbc.internal.sql.Ddl;
 import java.lang.reflect.Proxy;
@@ -27,6 +26,7 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
@@ -37,6 +37,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The fence in every database, under each isolation level that the caller's transaction may have. */
 @ParameterizedClass
 @MethodSource("kinds")
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class FenceIsolationTest {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching("(?!.*ADVISORY).*");
@@ -52,12 +53,14 @@ class FenceIsolationTest {
     @Parameter
     TestStore.Kind kind;
 
-    private final JdbcFence fence = new JdbcFence();
-    private final ExecutorService threads = Executors.newCachedThreadPool();
+    private JdbcFence fence;
+    private ExecutorService threads;
     private TestStore store;
 
     @BeforeEach
     void open(@TempDir Path folder) throws SQLException {
+        fence = new JdbcFence();
+        threads = Executors.newCachedThreadPool();
         store = kind.open(folder);
         if (kind == TestStore.Kind.SQLITE) {
             // The fence creates its own table in SQLite.
@@ -135,8 +138,8 @@ class FenceIsolationTest {
      * Under SERIALIZABLE, H2 takes its snapshot before the check waits. The newer holder then reads old data, and a race
      * for a new resource fails with a duplicate key.
      */
-    private void assumeConcurrentChecksWork(int isolation) {
-        assumeFalse(kind == TestStore.Kind.H2 && isolation == Connection.TRANSACTION_SERIALIZABLE);
+    IntStream concurrentIsolations() {
+        return isolations().filter(level -> kind != TestStore.Kind.H2 || level != Connection.TRANSACTION_SERIALIZABLE);
     }
 
     /** Returns once a check that has just been submitted is blocked, as far as the database shows that. */
@@ -180,9 +183,8 @@ class FenceIsolationTest {
      * After a check, a newer holder waits and then sees the older holder's writes. The older token is then rejected.
      */
     @ParameterizedTest
-    @MethodSource("isolations")
+    @MethodSource("concurrentIsolations")
     void noOvertaking(int isolation) throws Exception {
-        assumeConcurrentChecksWork(isolation);
         try (Connection first = begin(Connection.TRANSACTION_READ_COMMITTED)) {
             fence.check(first, "account", 1);
             first.commit();
@@ -241,9 +243,8 @@ class FenceIsolationTest {
 
     /** The first check stays open while the second is made. Once the first commits, the second is stale. */
     @ParameterizedTest
-    @MethodSource("isolations")
+    @MethodSource("concurrentIsolations")
     void aReaderAndAWriterNeverBothPassOutOfOrder(int isolation) throws Exception {
-        assumeConcurrentChecksWork(isolation);
         for (boolean readFirst : List.of(true, false)) {
             String resource = "r" + readFirst;
             try (Connection newer = begin(isolation);
@@ -279,9 +280,8 @@ class FenceIsolationTest {
 
     /** Concurrent transactions commit in token order, even on a resource that has no row yet. */
     @ParameterizedTest
-    @MethodSource("isolations")
+    @MethodSource("concurrentIsolations")
     void races(int isolation) throws Exception {
-        assumeConcurrentChecksWork(isolation);
         List<Long> committed = Collections.synchronizedList(new ArrayList<>());
         List<Future<?>> all = new ArrayList<>();
         for (int t = 0; t < 4; t++) {
@@ -316,18 +316,22 @@ class FenceIsolationTest {
         assertThat(store.number("SELECT cents FROM account")).isEqualTo(committed.get(committed.size() - 1));
     }
 
-    /** Without the table the check fails. It does not create the table, which could commit the transaction. */
+    /** Creating the table could commit the transaction, so the check fails without it, except in SQLite. */
     @Test
     void withoutTheTable() throws SQLException {
-        assumeFalse(kind == TestStore.Kind.SQLITE, "the fence creates the table in SQLite");
-        store.change("DROP TABLE mortise_fence");
+        store.change("DROP TABLE IF EXISTS mortise_fence");
         try (Connection c = begin(Connection.TRANSACTION_READ_COMMITTED);
                 Statement s = c.createStatement()) {
             s.executeUpdate("UPDATE account SET cents = 1");
-            assertThatThrownBy(() -> fence.check(c, "account", 1))
-                    .isInstanceOf(SQLException.class)
-                    .satisfies(e -> assertThat(String.valueOf(e.getMessage()).toLowerCase(Locale.ROOT))
-                            .contains("mortise_fence"));
+            if (kind == TestStore.Kind.SQLITE) {
+                fence.check(c, "account", 1);
+            } else {
+                assertThatThrownBy(() -> fence.check(c, "account", 1))
+                        .isInstanceOf(SQLException.class)
+                        .satisfies(
+                                e -> assertThat(String.valueOf(e.getMessage()).toLowerCase(Locale.ROOT))
+                                        .contains("mortise_fence"));
+            }
             c.rollback();
         }
         assertThat(store.number("SELECT cents FROM account")).isZero();

@@ -12,7 +12,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.jdbc.internal.mysql.InnoDbDialect;
 import dev.mortise.lock.jdbc.internal.mysql.MariaDbAdvisoryDialect;
@@ -314,7 +314,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     /** A user that requires TLS with a client certificate can connect with one, and otherwise gets advice. */
     @ParameterizedTest
     @ValueSource(strings = {"table", "advisory"})
-    @Slow("TLS configuration")
+    @RealTime
     void tls(String strategy) throws Exception {
         try (MariaDbStore own = new MariaDbStore(server, strategy)) {
             own.client();

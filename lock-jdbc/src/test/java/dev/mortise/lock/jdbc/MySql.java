@@ -1,5 +1,7 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.TestTier;
+import dev.mortise.lock.tck.testing.CondaPrograms;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -7,30 +9,20 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** The MySQL installation that {@code ./verify} provides for the module and thorough tiers. */
+/** The MySQL installation that {@code ./verify} provides. */
 final class MySql {
     static final List<String> SETTINGS =
             List.of("--mysqlx=OFF", "--performance-schema=OFF", "--innodb-redo-log-capacity=8M");
 
     private MySql() {}
 
-    /** Drops the MySQL kinds if {@code mortise.skip-mysql} is set, as it is in the two CI tiers. */
+    /** Drops the MySQL kinds below the module tier. CI runs only the kit on MySQL. */
     static <E extends Enum<E>> Stream<E> ifInTier(Stream<E> kinds) {
-        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || !Boolean.getBoolean("mortise.skip-mysql"));
+        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestTier.MODULE.isIncluded());
     }
 
     static String program() {
-        String folder = System.getenv("MORTISE_TEST_MYSQL");
-        if (folder == null) {
-            String cache = System.getenv().getOrDefault("XDG_CACHE_HOME", System.getenv("HOME") + "/.cache");
-            folder = cache + "/mortise-test/mysql";
-        }
-        Path program = Path.of(folder, "bin", "mysqld");
-        if (!Files.isExecutable(program)) {
-            throw new AssertionError(program + " is missing. Run ./verify lock-jdbc, or set MORTISE_TEST_MYSQL to the"
-                    + " folder that has bin/mysqld");
-        }
-        return program.toString();
+        return CondaPrograms.find("mysql", "mysqld");
     }
 
     /** Initializes a MySQL data folder, as a {@link Template.Maker}. */

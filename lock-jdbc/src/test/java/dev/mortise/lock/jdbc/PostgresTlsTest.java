@@ -9,7 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -31,7 +31,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests logins with TLS, certificates and passwords. Each kind of failure gives one clear error. */
-@Slow("TLS configuration")
+@RealTime
 class PostgresTlsTest {
     @TempDir
     static Path folder;

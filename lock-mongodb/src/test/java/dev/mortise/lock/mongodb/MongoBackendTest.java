@@ -18,11 +18,12 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.tck.testing.CondaPrograms;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,7 +39,7 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What the kit cannot see: the stored documents, logins and the application's client. */
-@Slow("needs MongoDB, which CI does not install")
+@RealTime
 class MongoBackendTest {
     private static final Duration LONG = Duration.ofMinutes(2);
 
@@ -157,7 +158,7 @@ class MongoBackendTest {
             config.command(new Document("replSetInitiate", new Document()));
             router.start(
                     attempt -> new ProcessBuilder(
-                            System.getenv("MORTISE_TEST_MONGODB") + "/bin/mongos",
+                            CondaPrograms.find("mongodb", "mongos"),
                             "--configdb=config/127.0.0.1:" + config.port(),
                             "--port=" + port,
                             "--bind_ip=127.0.0.1",

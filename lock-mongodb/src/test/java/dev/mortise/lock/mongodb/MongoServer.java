@@ -3,9 +3,9 @@ package dev.mortise.lock.mongodb;
 import com.mongodb.client.MongoClient;
 import com.mongodb.client.MongoClients;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.tck.testing.CondaPrograms;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.bson.Document;
@@ -33,15 +33,11 @@ public final class MongoServer implements AutoCloseable {
     }
 
     void start() {
-        Path program = Path.of(System.getenv().getOrDefault("MORTISE_TEST_MONGODB", ""), "bin", "mongod");
-        if (!Files.isExecutable(program)) {
-            throw new AssertionError("mongod is missing. Run ./verify lock-mongodb, or set MORTISE_TEST_MONGODB to a"
-                    + " folder that has bin/mongod.");
-        }
+        String program = CondaPrograms.find("mongodb", "mongod");
         process.start(
                 attempt -> {
                     ProcessBuilder builder = new ProcessBuilder(
-                            program.toString(),
+                            program,
                             "--port=" + port,
                             "--bind_ip=127.0.0.1",
                             "--nounixsocket",

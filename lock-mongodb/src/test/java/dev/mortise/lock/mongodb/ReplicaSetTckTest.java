@@ -1,12 +1,12 @@
 package dev.mortise.lock.mongodb;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 
 /** Checks the rules of {@code docs/spec.md} on three members. */
-@Slow("needs MongoDB, which CI does not install")
+@RealTime
 class ReplicaSetTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException {

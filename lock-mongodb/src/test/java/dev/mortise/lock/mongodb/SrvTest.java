@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code mongodb+srv://} with a DNS server, TLS and a login, as hosted services use it. */
-@Slow("needs MongoDB, which CI does not install")
+@Slow("DNS configuration")
 class SrvTest {
     private static final String NAME = "locks.example.com";
     private static final String HOST = "elsewhere.example.com";

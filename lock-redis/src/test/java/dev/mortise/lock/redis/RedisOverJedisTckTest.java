@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -10,7 +10,7 @@ import java.util.function.Consumer;
 import redis.clients.jedis.RedisClient;
 
 /** Runs the kit against {@link RedisLocks#over}. */
-@Slow("a second run of the whole kit on this store")
+@RealTime
 class RedisOverJedisTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TlsSuite;
 import dev.mortise.lock.redis.internal.connection.SlotMap;
 import dev.mortise.lock.spi.BackendContext;
@@ -19,7 +19,7 @@ import org.assertj.core.api.AbstractStringAssert;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-@Slow("TLS configuration")
+@RealTime
 @ExtendWith(QuietLog.class)
 class TlsTest extends TlsSuite {
     @Override

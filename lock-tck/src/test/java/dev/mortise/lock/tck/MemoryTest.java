@@ -2,11 +2,11 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.spi.LockBackend;
-import org.junit.jupiter.api.Tag;
+import dev.mortise.lock.tck.testing.StoreTck;
+import java.util.Map;
 
 /** The in-memory backend follows all rules. */
-@Tag("both-tiers")
-class MemoryTest extends LockTck {
+class MemoryTest extends StoreTck {
     @Override
     protected Store store() {
         InMemoryBackend memory = new InMemoryBackend();
@@ -14,6 +14,11 @@ class MemoryTest extends LockTck {
             @Override
             public LockBackend connect() {
                 return memory;
+            }
+
+            @Override
+            public Map<String, String> about() {
+                return Map.of("store", "In memory");
             }
 
             @Override

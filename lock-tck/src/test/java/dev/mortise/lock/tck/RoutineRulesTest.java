@@ -43,7 +43,7 @@ class RoutineRulesTest {
 
     @Test
     void knownFailureIsVisibleButKeepsTheVerdict() throws Exception {
-        Set<String> byDefault = new MemoryTest().toleratedFailures();
+        Set<String> byDefault = new QueueTest().toleratedFailures();
         try (Kit kit = new Kit(
                 new RoutineStore(Wrong.CONFLICT_IS_HELD), settings(Rule.R8_3).tolerating(byDefault))) {
             assertThat(kit.judge(Rule.R8_3).status()).isEqualTo(RuleResult.Status.KNOWN);

@@ -7,6 +7,6 @@ import dev.mortise.lock.tck.testing.StoreTck;
 class ZooKeeperClusterTckTest extends StoreTck {
     @Override
     protected Store store() {
-        return SHORT_RUN ? new ZooKeeperStore() : ZooKeeperStore.three();
+        return isShortRun() ? new ZooKeeperStore() : ZooKeeperStore.three();
     }
 }

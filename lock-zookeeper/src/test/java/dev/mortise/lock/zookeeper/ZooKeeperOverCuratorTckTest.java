@@ -1,6 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -13,12 +13,15 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.retry.RetryOneTime;
 
 /** Runs the kit on {@link ZooKeeperLocks#over}. */
-@Slow("a second run of the whole kit on this store")
+@RealTime
 class ZooKeeperOverCuratorTckTest extends StoreTck {
     @Override
     protected Store store() {
         return new OwnClientStore<>(
-                ZooKeeperStore.three(), "Curator", ZooKeeperStore.CALL_TIMEOUT, ZooKeeperOverCuratorTckTest::connect);
+                isShortRun() ? new ZooKeeperStore() : ZooKeeperStore.three(),
+                "Curator",
+                ZooKeeperStore.CALL_TIMEOUT,
+                ZooKeeperOverCuratorTckTest::connect);
     }
 
     private static LockBackend connect(ZooKeeperStore store, BackendContext context, Consumer<Runnable> onClose) {

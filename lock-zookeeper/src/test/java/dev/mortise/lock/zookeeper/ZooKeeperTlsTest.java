@@ -3,14 +3,14 @@ package dev.mortise.lock.zookeeper;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TlsSuite;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-@Slow("TLS configuration")
+@RealTime
 class ZooKeeperTlsTest extends TlsSuite {
     @Override
     protected int startServer(String certificate, boolean requiresClientCertificate) {

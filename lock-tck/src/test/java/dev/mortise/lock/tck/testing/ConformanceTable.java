@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import dev.mortise.lock.TestTier;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashSet;
@@ -19,15 +21,20 @@ import java.util.regex.Pattern;
 
 /** The table in docs/conformance.md, which lists the only rules that each store may skip or fail. */
 public final class ConformanceTable {
+    static final boolean SHORT_REQUESTED = Boolean.getBoolean("mortise.tck.short");
+    static final Path FILE = Path.of("../docs/conformance.md");
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
     /** One configuration of a store. */
-    public record Row(String store, String module, int passed, List<String> skipped, List<String> knownFailures) {
-        /**
-         * Whether the backend runs over an application's own client. Such a run has no client processes, and is part of
-         * the module and thorough tiers only.
-         */
-        public boolean usesOwnClient() {
+    public record Row(
+            String store, String module, String test, int passed, List<String> skipped, List<String> knownFailures) {
+        /** Whether the current tier gives this row the kit's short run at most. */
+        public boolean runsShort() {
+            TestTier full = usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestTier.MODULE : TestTier.FAULTS;
+            return SHORT_REQUESTED || !full.isIncluded();
+        }
+
+        private boolean usesOwnClient() {
             return store.contains(OwnClientStore.OVER);
         }
 
@@ -40,7 +47,7 @@ public final class ConformanceTable {
             Map<String, String> untested = rules(report, "skipped");
             Set<String> held = new HashSet<>(rules(report, "passed").keySet());
             // The module tier checks the load test, and a known failure may depend on timing.
-            if (untested.remove("8.6", "mortise.tck.skip-load is set")) {
+            if (!skipped.contains("8.6") && untested.remove("8.6", "mortise.tck.skip-load is set")) {
                 held.add("8.6");
             }
             knownFailures.forEach(held::remove);
@@ -54,7 +61,8 @@ public final class ConformanceTable {
             assertThat(run.get("generatedScenarios").getAsInt())
                     .as("%s: generated scenarios", store)
                     .isPositive();
-            if (!usesOwnClient()) {
+            // Neither an application's client nor memory can be shared with client processes.
+            if (!usesOwnClient() && !module.equals("lock-tck")) {
                 assertThat(run.get("generatedSchedules").getAsInt())
                         .as("%s: generated schedules", store)
                         .isPositive();
@@ -68,15 +76,27 @@ public final class ConformanceTable {
     private ConformanceTable() {}
 
     public static List<Row> rows() throws IOException {
-        return Files.readAllLines(Path.of("../docs/conformance.md")).stream()
+        return Files.readAllLines(FILE).stream()
                 .dropWhile(line -> !line.startsWith("<!-- conformance"))
                 .takeWhile(line -> !line.startsWith("<!-- /conformance"))
                 .filter(line -> line.startsWith("|"))
                 .skip(2)
                 .map(line -> line.replace("`", "").split(" *\\| *", -1))
-                .map(cells ->
-                        new Row(cells[1], cells[2], Integer.parseInt(cells[3]), numbers(cells[4]), numbers(cells[5])))
+                .map(cells -> new Row(
+                        cells[1], cells[2], cells[3], Integer.parseInt(cells[4]), numbers(cells[5]), numbers(cells[6])))
                 .toList();
+    }
+
+    static Row rowOf(Class<?> test) {
+        try {
+            return rows().stream()
+                    .filter(row -> row.test().equals(test.getSimpleName()))
+                    .findAny()
+                    .orElseThrow(
+                            () -> new AssertionError("add a row for " + test + " to the table in docs/conformance.md"));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 
     private static List<String> numbers(String cell) {

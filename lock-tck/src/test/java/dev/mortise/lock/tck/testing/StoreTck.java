@@ -1,28 +1,48 @@
 package dev.mortise.lock.tck.testing;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.tck.LockTck;
+import dev.mortise.lock.tck.internal.model.Rule;
 import java.io.IOException;
+import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Set;
-import org.junit.jupiter.api.Tag;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.platform.commons.support.ReflectionSupport;
+import org.opentest4j.TestAbortedException;
 
 /**
- * Runs the kit on one of Mortise's own stores. Plain {@code ./verify} does the short run. The other tiers do the full
- * run, which must also match its row of the {@link ConformanceTable}.
+ * Runs the kit on one of Mortise's own stores. Its row of the {@link ConformanceTable} and the tier decide between the
+ * short run and the full run, which must also match that row.
  */
-@Tag("both-tiers")
-@ExtendWith(StoreTck.CheckReport.class)
+@ExtendWith(StoreTck.AroundRun.class)
 public abstract class StoreTck extends LockTck {
     /** A short run should use one server: a busy machine causes elections in a replicated store. */
-    protected static final boolean SHORT_RUN = Boolean.getBoolean("mortise.tck.short");
+    protected static boolean isShortRun() {
+        return Boolean.getBoolean("mortise.tck.short");
+    }
+
+    /** The kit must agree with {@link RuleFilter}. This also adds those rules, with the reasons, to the report. */
+    @Test
+    final void omittedRulesCannotBeTested() {
+        ConformanceTable.Row row = ConformanceTable.rowOf(getClass());
+        for (Method test : LockTck.class.getDeclaredMethods()) {
+            if (RuleFilter.omits(row, test)) {
+                assertThatThrownBy(() -> ReflectionSupport.invokeMethod(test, this), test.getName())
+                        .isInstanceOf(TestAbortedException.class);
+            }
+        }
+    }
 
     /** Tolerates no failures, unless a subclass lists the known failures of its row. */
     @Override
@@ -31,16 +51,27 @@ public abstract class StoreTck extends LockTck {
     }
 
     /**
-     * Checks the report. It is an extension because an {@code @AfterAll} method here would run before the superclass
-     * writes the report.
+     * Selects the run and checks its report. Lifecycle methods of this class would run after the superclass opens the
+     * store, and before it writes the report.
      */
-    static final class CheckReport implements AfterAllCallback {
+    static final class AroundRun implements BeforeAllCallback, AfterAllCallback {
+        @Override
+        public void beforeAll(ExtensionContext context) {
+            setShortRun(ConformanceTable.rowOf(context.getRequiredTestClass()).runsShort());
+        }
+
+        private static void setShortRun(boolean value) {
+            System.setProperty("mortise.tck.short", String.valueOf(value));
+        }
+
         @Override
         public void afterAll(ExtensionContext context) throws IOException {
+            boolean shortRun = isShortRun();
+            setShortRun(ConformanceTable.SHORT_REQUESTED);
             if (context.getExecutionException().isEmpty() && System.getProperty("mortise.tck.replay") == null) {
                 Path report = Path.of(
                         "target", "lock-tck", context.getRequiredTestClass().getName() + ".json");
-                if (SHORT_RUN) {
+                if (shortRun) {
                     checkShortRun(
                             JsonParser.parseString(Files.readString(report)).getAsJsonObject());
                 } else {
@@ -51,6 +82,14 @@ public abstract class StoreTck extends LockTck {
 
         private static void checkShortRun(JsonObject report) {
             assertThat(report.get("complete").getAsBoolean()).as("complete").isFalse();
+            assertThat(Stream.of("passed", "failed", "known")
+                                    .mapToInt(verdict -> report.get(verdict).getAsInt())
+                                    .sum()
+                            + report.getAsJsonArray("rulesNotTested").size())
+                    .as("rules in the report")
+                    .isEqualTo(Stream.of(Rule.values())
+                            .filter(rule -> rule.scope != Rule.Scope.CLIENT)
+                            .count());
             JsonObject run = report.getAsJsonObject("run");
             assertThat(run.get("generatedScenarios").getAsInt())
                     .as("generated scenarios")
