@@ -103,7 +103,7 @@ public final class LockSet {
             throws E, InterruptedException {
         Objects.requireNonNull(opening, "opening");
         ReservationId id = ReservationId.create(names);
-        return reservations.reserve(id, time, options, opening)
+        return reservations.<E>reserve(id, time, options, leases -> opening.test(id.text(), leases))
                 ? Optional.of(new Reservation(reservations, id, options, 0))
                 : Optional.empty();
     }

@@ -84,7 +84,7 @@ public final class Reservation {
 
     /** Moves the deadline to at least this long from now, so a repeated call adds nothing. */
     public Result extend(Duration time) throws InterruptedException {
-        return reservations.extend(id, time, options, patience);
+        return result(reservations.extend(id, time, options, patience));
     }
 
     /** Ends the reservation, and frees its names. */
@@ -101,7 +101,15 @@ public final class Reservation {
      */
     public <E extends Exception> Result complete(LockSet.Body<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        return reservations.complete(id, options, patience, body);
+        return result(reservations.<E>complete(id, options, patience, body::run));
+    }
+
+    private static Result result(Reservations.Status status) {
+        return switch (status) {
+            case DONE -> Result.DONE;
+            case IN_USE -> Result.IN_USE;
+            case ENDED -> Result.ENDED;
+        };
     }
 
     @Override

@@ -24,6 +24,21 @@ final class Reservations {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final String ALTERNATIVE = "keep a reservation row with a deadline and lock only to change it";
 
+    /** How a call that changes a reservation ended. */
+    enum Status {
+        DONE,
+        IN_USE,
+        ENDED
+    }
+
+    interface Condition<E extends Exception> {
+        boolean test(Leases leases) throws E;
+    }
+
+    interface Work<E extends Exception> {
+        void run(Leases leases) throws E;
+    }
+
     private final Engine engine;
     private final EngineContext context;
     private final Inspection inspection;
@@ -41,8 +56,7 @@ final class Reservations {
     }
 
     /** Returns whether the names are now reserved. */
-    <E extends Exception> boolean reserve(
-            ReservationId id, Duration time, LeaseOptions options, Reservation.Opening<E> opening)
+    <E extends Exception> boolean reserve(ReservationId id, Duration time, LeaseOptions options, Condition<E> opening)
             throws E, InterruptedException {
         requireSupported();
         Duration length = claims.requireTime(time);
@@ -58,7 +72,7 @@ final class Reservations {
             claims.requireHolders(held.get(0), ALTERNATIVE);
             AtomicBoolean wanted = new AtomicBoolean();
             Leases leases = derive(held, List.of());
-            engine.<E>run(leases, () -> wanted.set(opening.test(id.text(), leases)));
+            engine.<E>run(leases, () -> wanted.set(opening.test(leases)));
             if (wanted.get()) {
                 open(held, new Owners.Tag(Owners.State.RESERVED, id.digest(), now().plus(length)));
             }
@@ -76,7 +90,7 @@ final class Reservations {
                 .filter(tag -> tag.isReservation() && isOver(tag.deadline()));
         if (overdue.isPresent()
                 && use(overdue.get().digest(), List.of(name), options, 0, (leases, deadline) -> deadline)
-                        == Reservation.Result.ENDED) {
+                        == Status.ENDED) {
             return inspection.acquireOrFindHolder(name, options).lease();
         }
         return tried.lease();
@@ -107,8 +121,7 @@ final class Reservations {
                         }));
     }
 
-    Reservation.Result extend(ReservationId id, Duration time, LeaseOptions options, long patience)
-            throws InterruptedException {
+    Status extend(ReservationId id, Duration time, LeaseOptions options, long patience) throws InterruptedException {
         Duration length = claims.requireTime(time);
         return use(id.digest(), id.names(), options, patience, (leases, deadline) -> {
             Instant asked = now().plus(length);
@@ -116,8 +129,7 @@ final class Reservations {
         });
     }
 
-    <E extends Exception> Reservation.Result complete(
-            ReservationId id, LeaseOptions options, long patience, LockSet.Body<E> body)
+    <E extends Exception> Status complete(ReservationId id, LeaseOptions options, long patience, Work<E> body)
             throws E, InterruptedException {
         return this.<E>use(id.digest(), id.names(), options, patience, (leases, deadline) -> {
             engine.<E>run(leases, () -> body.run(leases));
@@ -130,7 +142,7 @@ final class Reservations {
         Instant apply(Leases leases, Instant deadline) throws E;
     }
 
-    private <E extends Exception> Reservation.Result use(
+    private <E extends Exception> Status use(
             String digest, List<String> names, LeaseOptions options, long nanos, Change<E> change)
             throws E, InterruptedException {
         Patience patience = new Patience(context, nanos);
@@ -138,11 +150,10 @@ final class Reservations {
             Optional<Lease> guard = patience.retrying(() -> inspection.acquireOrFindHolder(guardOf(digest), options))
                     .lease();
             if (guard.isPresent()) {
-                return engine.<Reservation.Result, E>call(
-                        guard.get(), held -> useUnder(held, digest, names, options, change));
+                return engine.<Status, E>call(guard.get(), held -> useUnder(held, digest, names, options, change));
             }
             if (patience.isOver()) {
-                return Reservation.Result.IN_USE;
+                return Status.IN_USE;
             }
             patience.pause();
         }
@@ -152,7 +163,7 @@ final class Reservations {
         return "#reservation/" + digest;
     }
 
-    private <E extends Exception> Reservation.Result useUnder(
+    private <E extends Exception> Status useUnder(
             Lease guard, String digest, List<String> names, LeaseOptions options, Change<E> change) throws E {
         List<Optional<Holder>> found = Patience.ofCleanup(context).retryingUninterruptibly(() -> read(digest, names));
         Instant deadline = deadline(found).orElse(Instant.EPOCH);
@@ -173,13 +184,13 @@ final class Reservations {
         }
         if (live && isOver(next)) {
             end(held, digest, names);
-            return Reservation.Result.DONE;
+            return Status.DONE;
         }
         Optional<LockException> failure = leave(held, digest, next);
         if (failure.isPresent()) {
             throw failure.get();
         }
-        return live ? Reservation.Result.DONE : Reservation.Result.ENDED;
+        return live ? Status.DONE : Status.ENDED;
     }
 
     /**
