@@ -12,7 +12,8 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /** A lease that has no claim of its own, and is held while all of its parts are. Thread-safe. */
-final class DerivedLease implements Lease.Control {
+final class DerivedLease implements LeaseControl {
+    private final ApiAccess api;
     private final String name;
     private final long token;
     private final List<Lease> parts;
@@ -29,20 +30,12 @@ final class DerivedLease implements Lease.Control {
 
     private volatile Consumer<LockEvent.Kind> onEnd = kind -> {};
 
-    private DerivedLease(String name, long token, List<Lease> parts, BooleanSupplier release) {
+    DerivedLease(ApiAccess api, String name, long token, List<Lease> parts, BooleanSupplier release) {
+        this.api = api;
         this.name = name;
         this.token = token;
         this.parts = parts;
         this.release = release;
-    }
-
-    /**
-     * Creates a lease with the name and token of {@code identity}, which need not be held.
-     *
-     * @param release called once, by the first release; its result is that of {@link Lease#release()}
-     */
-    static Lease of(Lease identity, List<Lease> parts, BooleanSupplier release) {
-        return new Lease(new DerivedLease(identity.name(), identity.token(), parts, release));
     }
 
     List<Lease> parts() {
@@ -56,7 +49,7 @@ final class DerivedLease implements Lease.Control {
 
     @Override
     public String store() {
-        return parts.get(0).control().store();
+        return api.control(parts.get(0)).store();
     }
 
     @Override
@@ -87,7 +80,7 @@ final class DerivedLease implements Lease.Control {
     @Override
     public void requireHeld() {
         if (!isHeld()) {
-            throw loss().<RuntimeException>map(LeaseLostException::new)
+            throw loss().<RuntimeException>map(api::leaseLost)
                     .orElseGet(() -> new IllegalStateException(
                             "the lease of '" + Claim.printable(name) + "' with token " + token + " was released"));
         }
@@ -97,9 +90,9 @@ final class DerivedLease implements Lease.Control {
     public Optional<Loss> loss() {
         Optional<Loss> current = parts.stream()
                 .filter(part -> !part.isHeld())
-                .flatMap(part -> part.loss().stream())
+                .flatMap(part -> api.control(part).loss().stream())
                 .findFirst()
-                .map(loss -> loss.of(name, token));
+                .map(loss -> api.derivedLoss(loss, name, token));
         synchronized (this) {
             return ended ? finalLoss : current;
         }
@@ -152,7 +145,7 @@ final class DerivedLease implements Lease.Control {
         synchronized (this) {
             unwanted = ended ? List.copyOf(subscribers) : List.of();
         }
-        parts.forEach(part -> unwanted.forEach(part.control()::unsubscribe));
+        parts.forEach(part -> unwanted.forEach(api.control(part)::unsubscribe));
     }
 
     @Override

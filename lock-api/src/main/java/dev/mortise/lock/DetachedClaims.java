@@ -68,8 +68,9 @@ final class DetachedClaims {
         try {
             backend.detached(Patience.ofCleanup(context)
                     .retryingUninterruptibly(() -> backend.adopt(held, successor))
-                    .orElseThrow(() -> new LeaseLostException(
-                            new Loss(lease.name(), lease.token(), Loss.Reason.REVOKED, context.store()))));
+                    .orElseThrow(() -> context.api()
+                            .leaseLost(context.api()
+                                    .loss(null, lease.name(), lease.token(), Loss.Reason.REVOKED, context.store()))));
         } catch (RuntimeException e) {
             if (e instanceof LeaseLostException || !Owners.is(held.owner(), Owners.State.IN_USE)) {
                 engine.undo(held.claim());

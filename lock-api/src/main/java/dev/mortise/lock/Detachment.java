@@ -130,8 +130,9 @@ final class Detachment {
         for (int attempt = 1; ; attempt++) {
             try {
                 Optional<Grant> adopted = await((on, done) -> context.gateway().adopt(grant, successor, on, done));
-                return adopted.orElseThrow(() -> new LeaseLostException(
-                        new Loss(grant.name(), hold.token(), Loss.Reason.REVOKED, context.store())));
+                return adopted.orElseThrow(() -> context.api()
+                        .leaseLost(context.api()
+                                .loss(null, grant.name(), hold.token(), Loss.Reason.REVOKED, context.store())));
             } catch (LockStoreException e) {
                 if (attempt == ATTEMPTS || !e.isTransient()) {
                     throw e;

@@ -11,6 +11,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -35,7 +36,7 @@ final class Engine {
     Engine(EngineContext context) {
         this.context = context;
         undos = new Undos(context);
-        holds = new HoldTable(context, undos, hold -> new Lease(new HeldLease(hold)), this::wake);
+        holds = new HoldTable(context, undos, hold -> context.api().lease(new HeldLease(hold)), this::wake);
         waiters = new Waiters(context, undos, holds);
         detachment = new Detachment(context, undos, holds, this::wake);
         adoption = new Adoption(context, undos, holds);
@@ -69,6 +70,15 @@ final class Engine {
 
     Optional<Lease> adopt(Ticket ticket, LeaseOptions options, String newOwner) {
         return adoption.adopt(ticket, options, newOwner);
+    }
+
+    /**
+     * Creates a lease with the name and token of {@code identity}, which need not be held.
+     *
+     * @param release called once, by the first release; its result is that of {@link Lease#release()}
+     */
+    Lease derive(Lease identity, List<Lease> parts, BooleanSupplier release) {
+        return context.api().lease(new DerivedLease(context.api(), identity.name(), identity.token(), parts, release));
     }
 
     /** Ends the lease without a request. The caller must replace or {@linkplain #undo release} its claim. */
@@ -198,7 +208,10 @@ final class Engine {
         try (lease) {
             result = body.call(lease);
         } catch (Throwable e) {
-            lease.loss().ifPresent(loss -> e.addSuppressed(new LeaseLostException(loss)));
+            context.api()
+                    .control(lease)
+                    .loss()
+                    .ifPresent(loss -> e.addSuppressed(context.api().leaseLost(loss)));
             throw e;
         } finally {
             exitBody(lease);
@@ -237,9 +250,10 @@ final class Engine {
 
     /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
     void enterBody(Lease lease) {
-        List<Lease> parts = lease.control() instanceof DerivedLease derived ? derived.parts() : List.of(lease);
+        List<Lease> parts =
+                context.api().control(lease) instanceof DerivedLease derived ? derived.parts() : List.of(lease);
         try {
-            shutdown.enterBody(lease, parts.stream().map(Engine::holdOf).toList());
+            shutdown.enterBody(lease, parts.stream().map(this::holdOf).toList());
         } catch (LeaseLostException e) {
             lease.close();
             throw e;
@@ -250,10 +264,10 @@ final class Engine {
         shutdown.exitBody(lease);
     }
 
-    static void requireNotLost(Lease lease) {
-        Optional<Loss> loss = lease.loss();
+    void requireNotLost(Lease lease) {
+        Optional<Loss> loss = context.api().control(lease).loss();
         if (loss.isPresent()) {
-            throw new LeaseLostException(loss.get());
+            throw context.api().leaseLost(loss.get());
         }
     }
 
@@ -288,13 +302,17 @@ final class Engine {
         }
     }
 
+    private Hold holdOf(Lease lease) {
+        return holdOf(context.api().control(lease));
+    }
+
     /** The state behind a lease. */
-    static Hold holdOf(Lease lease) {
-        return ((HeldLease) lease.control()).hold;
+    static Hold holdOf(LeaseControl control) {
+        return ((HeldLease) control).hold;
     }
 
     /** Routes each operation of a lease to the layer that implements it. */
-    private final class HeldLease implements Lease.Control {
+    private final class HeldLease implements LeaseControl {
         private final Hold hold;
 
         HeldLease(Hold hold) {

@@ -27,6 +27,7 @@ final class EngineContext {
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final Base64.Encoder BASE64 = Base64.getUrlEncoder().withoutPadding();
 
+    private final ApiAccess api;
     private final String store;
     private final Guarantees guarantees;
     private final TimeSource time;
@@ -46,6 +47,7 @@ final class EngineContext {
     private final CompletableFuture<Void> closed = new CompletableFuture<>();
 
     EngineContext(
+            ApiAccess api,
             String store,
             Guarantees guarantees,
             TimeSource time,
@@ -53,6 +55,7 @@ final class EngineContext {
             Workers workers,
             EngineSettings settings,
             List<LockListener> listeners) {
+        this.api = api;
         this.store = store;
         this.guarantees = guarantees;
         this.time = time;
@@ -62,10 +65,14 @@ final class EngineContext {
         this.outageLimit = Nanos.of(settings.outageLimit());
         this.label = settings.label();
         this.tokens = new TokenScale(Hold.turnsPerClaim(guarantees), settings.tokenEpoch());
-        this.events = new Events(store, listeners, workers.waiting());
+        this.events = new Events(api, store, listeners, workers.waiting());
         // A fixed seed makes runs in virtual time repeatable.
         this.jitter = time instanceof SystemTime ? new SplittableRandom() : new SplittableRandom(label.hashCode());
         this.alarms = new Alarms(time, this::ring);
+    }
+
+    ApiAccess api() {
+        return api;
     }
 
     String store() {

@@ -17,6 +17,7 @@ import org.jspecify.annotations.Nullable;
 final class Events {
     private static final int MOST = 10_000;
 
+    private final ApiAccess api;
     private final String store;
     private final List<LockListener> listeners;
     private final Executor executor;
@@ -27,7 +28,8 @@ final class Events {
     private boolean running;
     private long dropped;
 
-    Events(String store, List<LockListener> listeners, Executor executor) {
+    Events(ApiAccess api, String store, List<LockListener> listeners, Executor executor) {
+        this.api = api;
         this.store = store;
         this.listeners = new CopyOnWriteArrayList<>(listeners);
         this.executor = executor;
@@ -56,13 +58,13 @@ final class Events {
             @Nullable Throwable cause) {
         if (!listeners.isEmpty()) {
             Duration rest = Duration.ofNanos(Math.max(0, remaining));
-            LockEvent event = new LockEvent(kind, store, name, owner, token, Duration.ofNanos(took), rest, cause);
+            LockEvent event = api.lockEvent(kind, store, name, owner, token, Duration.ofNanos(took), rest, cause);
             add(listener -> listener.onEvent(event));
         }
     }
 
     void job(String name, JobEvent.Kind kind, Instant time) {
-        JobEvent event = new JobEvent(kind, name, time);
+        JobEvent event = api.jobEvent(kind, name, time);
         add(listener -> listener.onJob(event));
     }
 

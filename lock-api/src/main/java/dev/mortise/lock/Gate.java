@@ -46,7 +46,7 @@ final class Gate {
         /** Returns a lease that keeps the gate until it is released. */
         Lease keep() {
             kept = true;
-            return DerivedLease.of(gate, List.of(gate), () -> {
+            return engine.derive(gate, List.of(gate), () -> {
                 flag.ifPresent(Lease::close);
                 return gate.release();
             });

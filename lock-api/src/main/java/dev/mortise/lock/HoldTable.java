@@ -246,8 +246,8 @@ final class HoldTable {
         notifyLoss(
                 hold,
                 reason == Loss.Reason.EXPIRED && hold.endsAtLimit()
-                        ? Loss.atLimit(name, hold.token(), context.store())
-                        : Loss.after(hold.lastFailure(), name, hold.token(), reason, context.store()));
+                        ? context.api().lossAtLimit(name, hold.token(), context.store())
+                        : context.api().loss(hold.lastFailure(), name, hold.token(), reason, context.store()));
     }
 
     private void notifyLoss(Hold hold, Loss loss) {
@@ -292,7 +292,7 @@ final class HoldTable {
         }
         Optional<Loss> loss = loss(hold);
         if (loss.isPresent()) {
-            throw new LeaseLostException(loss.get());
+            throw context.api().leaseLost(loss.get());
         }
         throw new IllegalStateException(
                 "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token() + " was "
@@ -368,7 +368,7 @@ final class HoldTable {
         List<Hold> all = List.copyOf(holds.values());
         for (Hold hold : all) {
             end(hold, Hold.State.LOST);
-            notifyLoss(hold, Loss.byClose(hold.claim().name(), hold.token(), context.store()));
+            notifyLoss(hold, context.api().lossByClose(hold.claim().name(), hold.token(), context.store()));
         }
         log.flush();
         return all;

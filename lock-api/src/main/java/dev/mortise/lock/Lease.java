@@ -5,8 +5,6 @@ import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 
@@ -31,40 +29,13 @@ import java.util.function.Consumer;
  */
 public final class Lease implements AutoCloseable {
 
-    private final Control control;
+    private final LeaseControl control;
 
-    Lease(Control control) {
+    Lease(LeaseControl control) {
         this.control = control;
     }
 
-    /** The engine's side of a lease. */
-    interface Control {
-        String store();
-
-        String name();
-
-        long token();
-
-        Duration remaining();
-
-        boolean isHeld();
-
-        void requireHeld();
-
-        Optional<Loss> loss();
-
-        void onLoss(Lease lease, Consumer<? super Loss> callback);
-
-        default void unsubscribe(Consumer<? super Loss> callback) {}
-
-        CompletableFuture<Loss> lost(Lease lease);
-
-        boolean release();
-
-        Ticket detach();
-    }
-
-    Control control() {
+    LeaseControl control() {
         return control;
     }
 
@@ -174,13 +145,9 @@ public final class Lease implements AutoCloseable {
         return control.detach().toString();
     }
 
-    Optional<Loss> loss() {
-        return control.loss();
-    }
-
     /** False for a lease that is held, or that its holder has ended. */
     boolean isLost() {
-        return !isHeld() && loss().isPresent();
+        return !isHeld() && control.loss().isPresent();
     }
 
     @Override

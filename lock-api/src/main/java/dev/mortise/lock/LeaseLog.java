@@ -26,7 +26,7 @@ final class LeaseLog {
     }
 
     void lost(Hold hold, Loss loss) {
-        Throwable cause = loss.cause();
+        Throwable cause = context.api().cause(loss);
         String why;
         if (cause != null) {
             why = "; last error: " + describe(cause);

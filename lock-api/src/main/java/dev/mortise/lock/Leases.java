@@ -1,7 +1,6 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.spi.Claim;
-import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
@@ -13,23 +12,10 @@ import java.util.function.Consumer;
  * held until {@link #close()}. Thread-safe.
  */
 public final class Leases implements AutoCloseable, Iterable<Lease> {
-    private static final int MOST_NAMES = 32;
-
     private final List<Lease> leases;
 
     Leases(List<Lease> leases) {
         this.leases = List.copyOf(leases);
-    }
-
-    /** Checks the names of a set. All versions of Mortise must use this order, or their clients can deadlock each other. */
-    static List<String> sorted(Collection<String> names) {
-        List<String> sorted =
-                names.stream().map(Claim::requireName).distinct().sorted().toList();
-        if (sorted.isEmpty() || sorted.size() > MOST_NAMES) {
-            throw new IllegalArgumentException("a set must have 1 to " + MOST_NAMES + " different names, not "
-                    + sorted.size() + "; for more, lock one name that stands for all of them");
-        }
-        return sorted;
     }
 
     /** The leases in the order of their acquisition, which for a set is that of their names. */

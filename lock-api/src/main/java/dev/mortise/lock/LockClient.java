@@ -421,10 +421,12 @@ public final class LockClient implements AutoCloseable {
                 store = opened.toString();
             }
             try {
+                ApiAccess api = new ApiBridge();
                 Workers workers = Objects.requireNonNullElseGet(
                         this.workers,
-                        () -> time instanceof VirtualTime virtual ? Workers.in(virtual) : Workers.threads());
+                        () -> time instanceof VirtualTime virtual ? Workers.in(virtual, api) : Workers.threads());
                 Engine engine = new Engine(new EngineContext(
+                        api,
                         store,
                         opened.guarantees(),
                         time,

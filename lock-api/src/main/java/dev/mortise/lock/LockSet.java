@@ -37,7 +37,7 @@ public final class LockSet {
     LockSet(Engine engine, Reservations reservations, Collection<String> names, LeaseOptions options) {
         this.engine = engine;
         this.reservations = reservations;
-        this.names = Leases.sorted(names);
+        this.names = SetNames.sorted(names);
         this.options = options;
     }
 

@@ -17,10 +17,6 @@ public final class Loss implements Serializable {
     private final boolean atLimit;
     private final transient @Nullable Throwable cause;
 
-    Loss(String name, long token, Reason reason, String store) {
-        this(name, token, reason, store, false, false, null);
-    }
-
     private Loss(
             String name,
             long token,

@@ -100,7 +100,7 @@ public final class Once {
     private <E extends Exception> void runAndRemember(Lease lease, LockBody<E> body) throws E {
         claims.requireHolders(lease, ALTERNATIVE);
         // The body gets a derived lease, so that closing it does not free the lock before the record is written.
-        try (Lease derived = DerivedLease.of(lease, List.of(lease), () -> true)) {
+        try (Lease derived = engine.derive(lease, List.of(lease), () -> true)) {
             body.run(derived);
         }
         Owners.Tag done =

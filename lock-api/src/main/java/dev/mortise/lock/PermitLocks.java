@@ -59,11 +59,11 @@ record PermitLocks(Engine engine, String name, int count, LeaseOptions options) 
                 passage.announce(patience);
                 patience.pause();
             }
-            Leases all = new Leases(held);
+            Leases all = engine.context().api().leases(held);
             held.clear();
             return Optional.of(all);
         } finally {
-            new Leases(held).close();
+            engine.context().api().leases(held).close();
         }
     }
 }

@@ -11,6 +11,12 @@ final class ReadPermits {
     /** Only the readers refer to it strongly, so that the client releases a permit whose readers are all leaked. */
     private final Map<String, WeakReference<Shared>> permits = new HashMap<>();
 
+    private final Engine engine;
+
+    ReadPermits(Engine engine) {
+        this.engine = engine;
+    }
+
     private static final class Shared {
         final Lease permit;
         int readers;
@@ -38,7 +44,7 @@ final class ReadPermits {
     private Lease addReader(Lease gate, Shared shared) {
         shared.readers++;
         String name = gate.name();
-        return DerivedLease.of(
+        return engine.derive(
                 gate, List.of(shared.permit), () -> !removeReader(name, shared) || shared.permit.release());
     }
 

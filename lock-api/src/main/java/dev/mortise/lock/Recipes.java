@@ -14,10 +14,11 @@ final class Recipes {
     private final Reservations reservations;
     private final ThreadHolds threadHolds = new ThreadHolds();
     private final GateQueues gateQueues = new GateQueues();
-    private final ReadPermits readPermits = new ReadPermits();
+    private final ReadPermits readPermits;
 
     Recipes(Engine engine, LockBackend backend) {
         this.engine = engine;
+        readPermits = new ReadPermits(engine);
         marks = new Marks(engine.context(), backend);
         inspection = new Inspection(engine, backend);
         detachedClaims = new DetachedClaims(engine, backend);

@@ -35,7 +35,7 @@ final class ReportedCall {
 
     void acquired(Lease lease) {
         long acquiredAt = context.now();
-        if (lease.control() instanceof DerivedLease derived) {
+        if (context.api().control(lease) instanceof DerivedLease derived) {
             publish(
                     LockEvent.Kind.ACQUIRED,
                     lease.name(),

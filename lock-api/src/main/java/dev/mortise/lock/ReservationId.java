@@ -56,7 +56,7 @@ record ReservationId(String text, List<String> names) {
                 while (bytes.remaining() > Integer.BYTES) {
                     names.add(new String(take(bytes, Short.toUnsignedInt(bytes.getShort())), StandardCharsets.UTF_8));
                 }
-                ReservationId id = of(random, Leases.sorted(names));
+                ReservationId id = of(random, SetNames.sorted(names));
                 if (id.text().equals(text)) {
                     return id;
                 }

@@ -78,7 +78,7 @@ final class Reservations {
             }
             return wanted.get();
         } finally {
-            new Leases(held).close();
+            context.api().leases(held).close();
         }
     }
 
@@ -272,17 +272,20 @@ final class Reservations {
     }
 
     /** Leases for a user's body, which are also lost with the guard. Closing them releases nothing. */
-    private static Leases derive(List<Lease> held, List<Lease> guard) {
-        return new Leases(held.stream()
-                .map(lease -> DerivedLease.of(
-                        lease, Stream.concat(Stream.of(lease), guard.stream()).toList(), () -> true))
-                .toList());
+    private Leases derive(List<Lease> held, List<Lease> guard) {
+        return context.api()
+                .leases(held.stream()
+                        .map(lease -> engine.derive(
+                                lease,
+                                Stream.concat(Stream.of(lease), guard.stream()).toList(),
+                                () -> true))
+                        .toList());
     }
 
     /** Detaches the names until the deadline, or releases them if it has passed. Returns a failure to detach. */
     private Optional<LockException> leave(List<Lease> held, String digest, Instant deadline) {
         if (isOver(deadline)) {
-            new Leases(held).close();
+            context.api().leases(held).close();
             return Optional.empty();
         }
         Optional<LockException> failure = Optional.empty();

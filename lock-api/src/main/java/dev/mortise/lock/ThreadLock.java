@@ -150,7 +150,7 @@ public final class ThreadLock implements Lock {
             } finally {
                 engine.exitBody(lease);
             }
-            Engine.requireNotLost(lease);
+            engine.requireNotLost(lease);
         }
     }
 

@@ -71,8 +71,8 @@ abstract class Workers {
         return new Pools();
     }
 
-    static Workers in(VirtualTime time) {
-        return new Virtual(time);
+    static Workers in(VirtualTime time, ApiAccess api) {
+        return new Virtual(time, api);
     }
 
     private static final class Pools extends Workers {
@@ -191,9 +191,11 @@ abstract class Workers {
     }
 
     private static final class Virtual extends Workers implements Workers.CallerExecutor {
+        private final ApiAccess api;
         private final VirtualTime time;
 
-        Virtual(VirtualTime time) {
+        Virtual(VirtualTime time, ApiAccess api) {
+            this.api = api;
             this.time = time;
         }
 
@@ -232,7 +234,7 @@ abstract class Workers {
             if (Thread.interrupted()) {
                 throw new InterruptedException();
             }
-            time.advanceUntil(done::isDone);
+            api.advanceUntil(time, done::isDone);
         }
 
         @Override

@@ -32,7 +32,7 @@ final class Actors extends Workers {
 
     Actors(VirtualTime time) {
         this.time = time;
-        events = Workers.in(time);
+        events = Workers.in(time, TestAccess.API);
     }
 
     final class Actor {

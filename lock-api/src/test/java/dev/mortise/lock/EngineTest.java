@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
-import static dev.mortise.lock.Engine.holdOf;
+import static dev.mortise.lock.SimulatedClient.holdOf;
+import static dev.mortise.lock.TestAccess.lossOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -287,7 +288,7 @@ class EngineTest {
         store.evict("n"); // Between the arrivals of the two requests.
         advance(4);
         assertThat(second.join().orElseThrow().isHeld()).isTrue();
-        assertThat(first.join().orElseThrow().loss().map(Loss::reason)).contains(Loss.Reason.REVOKED);
+        assertThat(lossOf(first.join().orElseThrow()).map(Loss::reason)).contains(Loss.Reason.REVOKED);
     }
 
     @Test
@@ -296,7 +297,7 @@ class EngineTest {
         a.stop(Duration.ofMinutes(1));
         world.advance(LEASE);
         CompletableFuture<Optional<Lease>> unused = a.engine.acquireAsync("n", OPTIONS, 0);
-        assertThat(lease.loss().map(Loss::reason)).contains(Loss.Reason.EXPIRED);
+        assertThat(lossOf(lease).map(Loss::reason)).contains(Loss.Reason.EXPIRED);
     }
 
     @Test
@@ -307,7 +308,7 @@ class EngineTest {
         store.evict("n");
         advance(1_020);
         assertThat(revoked.lost().toCompletableFuture())
-                .isCompletedWithValue(revoked.loss().orElseThrow());
+                .isCompletedWithValue(lossOf(revoked).orElseThrow());
         assertThat(released.lost().toCompletableFuture()).isNotDone();
     }
 
@@ -463,7 +464,7 @@ class EngineTest {
         Lease lease = acquire(a);
         store.evict("n");
         assertThat(lease.release()).isFalse();
-        assertThat(lease.loss()).isPresent();
+        assertThat(lossOf(lease)).isPresent();
     }
 
     // Waiting
@@ -745,7 +746,7 @@ class EngineTest {
         Lease other = acquire(b);
         releaseAsync(held);
         advance(100);
-        assertThat(held.loss()).isPresent();
+        assertThat(lossOf(held)).isPresent();
         assertThat(next).isNotDone();
         CompletableFuture<Boolean> unused =
                 b.engine.release(holdOf(other), task -> world.schedule(Duration.ZERO, task));

@@ -176,7 +176,7 @@ class HandoverTest {
         assertThatThrownBy(() -> flaky.lock("cart").adopt(ticket)).isInstanceOf(LockStoreException.class);
         time.advance(Duration.ofSeconds(20));
         assertThat(flaky.lock("cart").adopt(ticket).orElseThrow().release()).isTrue();
-        assertThat(flaky.contents()).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(TestAccess.contents(flaky)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
     }
 
     @Test

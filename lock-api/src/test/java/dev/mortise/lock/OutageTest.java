@@ -51,7 +51,7 @@ class OutageTest {
             assertThat(wait.getNow(Optional.empty()).orElseThrow().release()).isTrue();
         }
         time.advance(ofSeconds(120));
-        assertThat(client.contents()).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(TestAccess.contents(client)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
     }
 
     @Test
@@ -158,7 +158,7 @@ class OutageTest {
             await().until(() -> store.patiences.size() > 2);
             thread.interrupt();
             assertThatThrownBy(wait::get).hasCauseInstanceOf(InterruptedException.class);
-            assertThat(real.waiting("a")).isZero();
+            assertThat(TestAccess.waiting(real, "a")).isZero();
         }
     }
 }

@@ -1,6 +1,6 @@
 package dev.mortise.lock;
 
-import static dev.mortise.lock.Engine.holdOf;
+import static dev.mortise.lock.SimulatedClient.holdOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.internal.Nanos;

@@ -77,6 +77,7 @@ final class SimulatedClient {
         this.world = world;
         this.store = store;
         this.engine = new Engine(new EngineContext(
+                TestAccess.API,
                 "client" + number,
                 store.guarantees(),
                 time,
@@ -152,7 +153,7 @@ final class SimulatedClient {
 
         @Override
         public void await(CompletableFuture<?> done) {
-            world.advanceUntil(done::isDone);
+            TestAccess.API.advanceUntil(world, done::isDone);
         }
     }
 
@@ -373,5 +374,9 @@ final class SimulatedClient {
                     Runnable::run,
                     done);
         }
+    }
+
+    static Hold holdOf(Lease lease) {
+        return Engine.holdOf(TestAccess.API.control(lease));
     }
 }

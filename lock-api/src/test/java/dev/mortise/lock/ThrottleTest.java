@@ -35,11 +35,12 @@ class ThrottleTest {
     private final InMemoryBackend memory = new InMemoryBackend(time);
     private final Store store = new Store();
     private final Actors actors = new Actors(time);
-    private Engine engine = engine(memory.guarantees(), Workers.in(time));
+    private Engine engine = engine(memory.guarantees(), Workers.in(time, TestAccess.API));
 
     private Engine engine(Guarantees guarantees, Workers workers) {
         EngineSettings settings = new EngineSettings(CALL_TIMEOUT, ofSeconds(60), "c", 0);
-        return new Engine(new EngineContext("store", guarantees, time, store, workers, settings, List.of()));
+        return new Engine(
+                new EngineContext(TestAccess.API, "store", guarantees, time, store, workers, settings, List.of()));
     }
 
     /** Responds to an acquire after one round trip, and to other calls at once. */
@@ -157,7 +158,8 @@ class ThrottleTest {
 
     @Test
     void everyWaitKeepsItsPlaceInAFairStore() {
-        engine = engine(ChangedBackend.declaring(memory, g -> g.fair(true)).guarantees(), Workers.in(time));
+        engine = engine(
+                ChangedBackend.declaring(memory, g -> g.fair(true)).guarantees(), Workers.in(time, TestAccess.API));
         store.blocks = true;
         waitForHeld(1_000, UNLIMITED);
         assertThat(store.blocked).isEqualTo(1_000);

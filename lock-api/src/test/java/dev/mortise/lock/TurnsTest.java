@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
-import static dev.mortise.lock.Engine.holdOf;
+import static dev.mortise.lock.SimulatedClient.holdOf;
+import static dev.mortise.lock.TestAccess.lossOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -160,7 +161,7 @@ class TurnsTest {
         assertThat(second.isHeld()).isTrue();
         store.evict("n");
         advance(1_100);
-        assertThat(second.loss()).isPresent();
+        assertThat(lossOf(second)).isPresent();
         assertThat(losses).isEmpty();
         advance(100);
         nothingIsLeft(a);
@@ -505,8 +506,8 @@ class TurnsTest {
         assertTurn(first, second);
         advance(1_100);
         assertThat(second.isHeld()).as("its first renewal finds out").isFalse();
-        assertThat(second.loss().orElseThrow().token()).isEqualTo(second.token());
-        assertThat(first.loss()).isEmpty();
+        assertThat(lossOf(second).orElseThrow().token()).isEqualTo(second.token());
+        assertThat(lossOf(first)).isEmpty();
         assertThat(lease(other).token()).isGreaterThan(first.token() + 3);
         assertThat(queue.get(2)).as("asks the store").isNotDone();
         release(b, lease(other));
@@ -524,7 +525,7 @@ class TurnsTest {
         CompletableFuture<Boolean> released = releaseAsync(a, second);
         advance(10);
         assertThat(released.join()).isFalse();
-        assertThat(second.loss()).isPresent();
+        assertThat(lossOf(second)).isPresent();
         nothingIsLeft(a);
     }
 

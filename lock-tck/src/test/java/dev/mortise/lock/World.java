@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
-import static dev.mortise.lock.Engine.holdOf;
+import static dev.mortise.lock.SimulatedClient.holdOf;
+import static dev.mortise.lock.TestAccess.lossOf;
 
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Attempt;
@@ -458,7 +459,7 @@ public final class World {
             known.judged = true;
             rule("C3.4", known.disturbed || known.evicted, () -> "lost, though all was well: " + who.get());
             boolean early =
-                    known.lease.loss().isPresent() && known.lease.loss().get().reason() == Loss.Reason.REVOKED;
+                    lossOf(known.lease).isPresent() && lossOf(known.lease).get().reason() == Loss.Reason.REVOKED;
             rule(
                     "C3.6",
                     known.evicted || !early,
